@@ -1,4 +1,5 @@
-//! A hash of what a file says, however it is written. Nodes of different releases compare it, so it must not change.
+//! Hashes a YAML file's content, independent of its formatting. Nodes of different releases compare the hash, so it
+//! must not change.
 
 use std::collections::HashMap;
 
@@ -9,15 +10,16 @@ use crate::go::yaml::{
     scalar::{self, Scalar},
 };
 
-/// Hashing such a text again costs no more than remembering its hash.
+/// The length in bytes up to which a scalar's hash is not cached, because computing it again costs no more.
 const SHORT_BYTES_MAX: usize = 54;
 
-/// See [`super::Loaded::content_hash`].
+/// Hashes the content of `tree`, ignoring comments, spacing, quotes and the order of keys. The result is never 0.
 pub(super) fn hash(tree: &Tree) -> u64 {
     tree.root().map_or(0, |root| of_node(tree, root, &mut HashMap::new())).max(1)
 }
 
-/// An alias comes after its anchor and finds it in `known`, so each list, map and long text is visited once.
+/// Hashes the node `id`. `known` caches the hashes of lists, maps and long scalars, so that an alias does not hash its
+/// anchor again.
 fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
     let is_worth_keeping = !matches!(tree.kind(id), Kind::Scalar { text, .. } if text.len() <= SHORT_BYTES_MAX);
     if is_worth_keeping && let Some(hash) = known.get(&id) {

@@ -1,4 +1,4 @@
-//! From the completed file to the model that the program reads.
+//! Converts the validated configuration file to the model that the rest of the program reads.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
@@ -30,8 +30,10 @@ use crate::{
     },
 };
 
+/// Builds the model from `file`, which has been validated and has inherited its globals.
+///
 /// # Errors
-/// A pattern does not compile; cannot happen to a file that was checked.
+/// A regular expression does not compile, or there is no route. Neither can happen with a validated file.
 pub fn config(file: &File) -> Result<Config, Stop> {
     let global = file.global.as_deref().cloned().unwrap_or_else(top::Global::initial);
     let root = file.route.as_deref().ok_or_else(|| Stop::because("no routes provided"))?;
@@ -55,7 +57,7 @@ pub fn config(file: &File) -> Result<Config, Stop> {
     })
 }
 
-/// What a route takes over from its parent.
+/// The settings that a route inherits from its parent.
 struct Inherited {
     receiver: Arc<str>,
     group_by: Vec<String>,
@@ -84,7 +86,7 @@ impl Default for Inherited {
     }
 }
 
-/// `index`: among its siblings; the root has none.
+/// Converts a route and its children. `index` is its position among its siblings, or `None` for the root.
 fn route(file: &file_route::Route, parent: &Inherited, index: Option<usize>) -> Result<Route, Stop> {
     let matchers = matchers(&file.match_equal, &file.match_re.0, &file.matchers)?;
     let receiver = if file.receiver.is_empty() { parent.receiver.clone() } else { Arc::from(file.receiver.as_str()) };
@@ -158,7 +160,7 @@ fn matchers(
         all.push(Matcher::new(MatchOp::Equal, name.as_str(), value.as_str())?);
     }
     for (name, pattern) in patterns {
-        // The text as it is compiled is what route and group keys show.
+        // Route and group keys show the expression with its anchors.
         let value = Pattern::anchored(pattern.0.as_deref().unwrap_or_default());
         all.push(Matcher::new(MatchOp::Regex, name.as_str(), value)?);
     }
@@ -210,7 +212,7 @@ fn event_recorder(file: &observe::EventRecorder) -> EventRecorderConfig {
     }
 }
 
-/// A count that is above zero, or the default.
+/// Returns `given` if it is above zero, and `default` otherwise.
 fn count(given: i64, default: usize) -> usize {
     usize::try_from(given).ok().filter(|count| *count > 0).unwrap_or(default)
 }

@@ -1,8 +1,9 @@
-//! Configured services that their vendors have retired, or will.
+//! Finds configured integrations whose services their vendors have retired, or will retire.
 
 use super::Config;
 
-/// For each integration that is concerned: its path in the file, and what to do.
+/// Returns the path in the file, and advice on what to do, for each integration whose service is retired or about to
+/// be.
 pub fn ending_services(config: &Config) -> Vec<(String, &'static str)> {
     let mut found = Vec::new();
     for (place, receiver) in config.receivers.iter().enumerate() {

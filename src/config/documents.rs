@@ -1,17 +1,17 @@
-//! Finds a YAML document that is not read. As in Alertmanager, only the first one of a file is.
+//! Finds YAML documents in a file that are ignored. As in Alertmanager, only the first document is read.
 
 use super::places::places;
 use crate::go::yaml;
 
 pub const UNREAD: &str = "a second document begins here, and the server reads only the first";
 
-/// The line at which the first document begins that has some content and is not read.
+/// Returns the line at which the first ignored, non-empty YAML document in `text` begins, or `None` if there is none.
 #[must_use]
 pub fn first_unread(text: &str) -> Option<usize> {
     let documents = yaml::documents(text);
     let (lines_before, first) = documents.first()?;
 
-    // That list leaves out an empty document, which the parser takes for the first all the same.
+    // `documents` leaves out empty documents, but the parser reads the first one even if it is empty.
     let follows_marker = *lines_before > 0 && text.rsplit_once(*first).is_some_and(|(before, _)| has_marker(before));
     let follows_empty_one = follows_marker && places(text).is_empty() && !places(first).is_empty();
     let unread = if follows_empty_one { documents.first() } else { documents.get(1) };

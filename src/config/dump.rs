@@ -1,4 +1,4 @@
-//! The effective configuration as text, without secrets and the values of variables.
+//! Writes the effective configuration as text, without secrets and without the values of environment variables.
 
 use super::{environment::Expansion, schema::top::File};
 use crate::go::yaml::{
@@ -6,9 +6,10 @@ use crate::go::yaml::{
     emit::{self, Doc},
 };
 
-/// Receivers are written one at a time: as one document, they would take several times the memory of their text.
+/// Returns `file` as YAML, with secrets and the values of environment variables masked. Receivers are written one at a
+/// time, because as one document they would take several times the memory of their text.
 pub fn masked_text(mut file: File, expansion: &Expansion) -> String {
-    // The first one stays, so that the key has its place.
+    // The first receiver stays in the file, so that the key `receivers` is written in its usual position.
     let mut further = file.receivers.split_off(file.receivers.len().min(1)).into_iter();
     let mut dump = file.dump();
     expansion.hide_in_file(&mut dump);

@@ -1,4 +1,4 @@
-//! `--config.expand-env`: replaces `$(NAME)` in values, and takes what came from the environment out of what is shown.
+//! `--config.expand-env`: replaces `$(NAME)` in values, and masks the substituted text wherever it could be shown.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -21,26 +21,27 @@ use crate::{
     integrations::{Notification, Notifier, NotifyError, NotifyFuture},
 };
 
-/// Looks up a variable.
+/// A function that returns the value of an environment variable, or `None` if it is not set.
 pub type Environment = fn(&str) -> Option<String>;
 
 /// The environment of this process.
 pub const PROCESS: Environment = |name| std::env::var(name).ok();
 
-/// Shorter values are hidden only where they stand alone: they would be found in any text.
+/// The minimum length in bytes from which a variable's value is masked inside other text. A shorter value is masked
+/// only where it stands alone, because it would match almost any text.
 const PART_BYTES_MIN: usize = 4;
 
 #[allow(clippy::expect_used, reason = "a constant")]
 static VARIABLE: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\$\(([A-Za-z0-9_]+)\)").expect("valid"));
 
-/// Whether the text is YAML, and names a variable that is not set.
+/// Whether `text` is valid YAML that uses a `$(NAME)` variable which is not set in `environment`.
 #[must_use]
 pub fn lacks_variable(text: &str, environment: Environment) -> bool {
     Tree::parse(text).is_ok_and(|mut tree| Expansion::default().apply(&mut tree, environment).is_err())
 }
 
-/// The values that seem to name an environment variable which is not expanded, each with a warning. Only names in
-/// capitals count, because messages may quote shell commands and the variables of dashboards.
+/// Returns those `places` whose value seems to use an environment variable that is not expanded, each with a warning.
+/// Only names in capitals count, because messages may quote shell commands and the variables of dashboards.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
     places.iter().filter_map(move |place| {
         let value = place.value.as_str();
@@ -64,16 +65,16 @@ fn has_name_between(value: &str, open: &str, close: char) -> bool {
     enclosed.any(|(name, _)| is_capital_name(name))
 }
 
-/// What was replaced in one file.
+/// The `$(NAME)` substitutions that were made in a configuration. They are kept to mask the values in dumps and errors.
 #[derive(Clone, Default)]
 pub struct Expansion {
-    /// Whole values of the file, as expanded.
+    /// The YAML values that contained a variable, after expansion.
     scalars: Vec<String>,
-    /// How each of them was first written.
+    /// Maps each expanded YAML value to its text in the file, at its first occurrence.
     written: HashMap<String, String>,
-    /// Values of variables and their `$(NAME)`, the longest first.
+    /// The value and the `$(NAME)` of each variable, the longest value first.
     variables: Vec<(String, String)>,
-    /// Each text that would show a value, with its index in `variables`. Sorted.
+    /// Each spelling (plain, quoted or escaped) in which a value could appear, with its index in `variables`. Sorted.
     forms: Vec<(String, usize)>,
 }
 
@@ -84,8 +85,10 @@ impl std::fmt::Debug for Expansion {
 }
 
 impl Expansion {
+    /// Replaces `$(NAME)` in all values of `tree`, and records the substitutions.
+    ///
     /// # Errors
-    /// Variables are not set.
+    /// A variable is not set.
     pub(super) fn apply(&mut self, tree: &mut Tree, environment: Environment) -> Result<(), ConfigError> {
         let mut faults = Vec::new();
         tree.replace_values(|text, line| {
@@ -129,12 +132,12 @@ impl Expansion {
         self.scalars.is_empty()
     }
 
-    /// The values of the file that have a variable, expanded.
+    /// Iterates over the YAML values that contained a variable, after expansion.
     pub fn values(&self) -> impl Iterator<Item = &str> {
         self.scalars.iter().map(String::as_str)
     }
 
-    /// The text with `$(NAME)` in place of each value.
+    /// Returns `text` with each variable's value replaced by its `$(NAME)`.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
         let shown = self.variables_in(text).into_iter().filter_map(|index| self.variables.get(index));
@@ -146,8 +149,8 @@ impl Expansion {
         text
     }
 
-    /// The indices of the variables that `text` shows. Each of thousands of receivers may have its own, so they are not
-    /// tried one by one.
+    /// Returns the indices of the variables whose value occurs in `text`. It searches the sorted `forms` instead of
+    /// trying each variable, because each of thousands of receivers may have its own.
     fn variables_in(&self, text: &str) -> BTreeSet<usize> {
         let mut found = BTreeSet::new();
         for start in 0..text.len() {
@@ -167,8 +170,8 @@ impl Expansion {
         found
     }
 
-    /// Hides the values in the dump of a file. What decides about routing stays, because tools route by this dump, and
-    /// group keys show it anyway.
+    /// Masks the variables' values in the `dump` of a whole file. Settings that decide routing stay readable, because
+    /// tools compute routes from the dump, and group keys show them anyway.
     pub(super) fn hide_in_file(&self, dump: &mut Doc) {
         for (key, value) in entries(dump) {
             match (key, value) {
@@ -236,7 +239,8 @@ impl Expansion {
         }
     }
 
-    /// The fault of a value may quote any part of it, so it gets another text. `file` is the text of the file.
+    /// Masks the variables' values in `error`. An error about an expanded value may quote any part of it, so it gets a
+    /// different message. `file` is the text of the configuration file.
     pub(super) fn hide_from(&self, error: ConfigError, file: &str) -> ConfigError {
         let ConfigError::Invalid { message: said, mut faults } = error else { return error };
         let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places(file) };
@@ -267,14 +271,15 @@ impl Expansion {
         ConfigError::Invalid { message, faults }
     }
 
-    /// The same integration, with errors that show no value.
+    /// Wraps `notifier`, so that the variables' values are masked in its errors.
     #[must_use]
     pub fn around(self: &Arc<Self>, notifier: Arc<dyn Notifier>) -> Arc<dyn Notifier> {
         if self.variables.is_empty() { notifier } else { Arc::new(Hiding(notifier, Arc::clone(self))) }
     }
 }
 
-/// The forms in which a text may show a value, each with what takes its place.
+/// Returns the spellings (plain, quoted or escaped) in which `value` may appear in a text, each with its replacement
+/// `name`.
 fn replacements(value: &str, name: &str) -> Vec<(String, String)> {
     if value.is_empty() {
         return Vec::new();

@@ -1,4 +1,5 @@
-//! `--config.extra-file`: the keys that a tool which reads the main file would refuse (docs/configure.md).
+//! `--config.extra-file`: a second file for the keys that only Carillon has, which other tools would refuse in the main
+//! file (docs/configure.md).
 
 use std::{
     collections::{HashMap, HashSet},
@@ -32,7 +33,7 @@ pub(super) struct ExtraFile<'p> {
     pub content_hash: u64,
 }
 
-/// Puts the file's name, and each fault's line and key, into an error.
+/// Rewrites `error` so that each of its messages names the extra file at `path`, the line and the key.
 fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
     let ConfigError::Invalid { faults, .. } = error else { return error };
 
@@ -46,7 +47,8 @@ fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
 }
 
 impl<'p> ExtraFile<'p> {
-    /// Its variables are added to `expansion`, so that their values stay hidden too.
+    /// Reads and parses the extra file at `path`. Its variables are added to `expansion`, so that their values are
+    /// masked too.
     pub fn read(
         path: &'p Path,
         environment: Option<Environment>,
@@ -63,13 +65,14 @@ impl<'p> ExtraFile<'p> {
         Ok(ExtraFile { path, places, text, tree, content_hash })
     }
 
-    /// Fails if there are faults, whose paths are those of this file.
+    /// Returns an error that names this file if `faults` is not empty. Their key paths must refer to this file.
     pub fn refuse(&self, faults: Vec<Fault>, expansion: &Expansion) -> Result<(), ConfigError> {
         let refused = refuse_faults(&mut Decoder::new(&self.tree, Context::default()), faults);
         refused.map_err(|error| named(self.path, &self.places, expansion.hide_from(error, &self.text)))
     }
 
-    /// Adds all keys but the receivers to the main file. Those are returned, since they have to inherit first.
+    /// Merges all keys except `receivers` into `main`. The receivers are returned instead, since they have to inherit
+    /// from `global` first.
     pub fn add_to(
         &self,
         main: &mut File,
@@ -105,7 +108,7 @@ impl<'p> ExtraFile<'p> {
         Ok(own.receivers)
     }
 
-    /// Reads [`GLOBAL_KEY`] into the main file, unless this file has faults.
+    /// Decodes [`GLOBAL_KEY`] from this file into `main`, unless this file has errors.
     fn add_global_key(&self, root: NodeId, main: &mut File, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         let global = main.global.get_or_insert_with(|| Box::new(Global::initial()));
         let node = self.child(root, "global").and_then(|global| self.child(global, GLOBAL_KEY));
@@ -126,8 +129,8 @@ impl<'p> ExtraFile<'p> {
             .map(|(_, value)| *value)
     }
 
-    /// The integrations whose receiver the main file lacks, and a second document. These are no errors, so that whoever
-    /// writes the main file can still change it.
+    /// Returns messages about the parts of this file that have no effect: integrations whose receiver `main` lacks, and
+    /// a second YAML document. They are not errors, so that whoever writes the main file can still change it.
     pub fn ignored_parts(&self, main: &File, own: &[Receiver]) -> Vec<String> {
         let known: HashSet<&String> = main.receivers.iter().map(|receiver| &receiver.name).collect();
         let mut parts = Vec::new();
@@ -145,7 +148,8 @@ impl<'p> ExtraFile<'p> {
         format!("{}: the main file has no receiver {}", self.path.display(), quote(&receiver.name))
     }
 
-    /// Appends the integrations to the main file's receivers. Returns the warnings beside [`Self::ignored_parts`].
+    /// Appends the integrations of `own` to the receivers of the same name in `main`. Returns the warnings that
+    /// [`Self::ignored_parts`] does not cover.
     pub fn add_receivers(&self, main: &mut File, own: Vec<Receiver>, is_expanding: bool) -> Vec<String> {
         let path = self.path.display();
         let unexpanded = environment::unexpanded(&self.places, is_expanding);

@@ -1,4 +1,5 @@
-//! The configurations of `tests/golden`: whether Alertmanager accepts them, what its message names, and its dump.
+//! Tests the configurations in `tests/golden` against Alertmanager's recorded results: whether it accepts each, what
+//! its error message names, and its dump.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -38,7 +39,7 @@ fn read<T: Decode + Default>(text: &str) -> T {
     value
 }
 
-/// Every case of a kind: its file, the case, the recording.
+/// Returns all golden cases of `kind`, each as its file name, the case and Alertmanager's recorded result.
 pub(crate) fn cases(kind: &str) -> Vec<(String, Case, Doc)> {
     let suite = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/config");
 
@@ -85,7 +86,7 @@ pub(crate) fn mode(features: &str) -> ParseMode {
     }
 }
 
-/// Puts real paths where the suite has names for them.
+/// Replaces the suite's placeholders in `text`, such as `@DIR@`, with paths.
 fn here(text: &str, dir: &str) -> String {
     let files = ["@CA@", "@CLIENTCERT@", "@CLIENTKEY@"];
     files
@@ -93,7 +94,8 @@ fn here(text: &str, dir: &str) -> String {
         .fold(text.replace("@DIR@", dir), |text, name| text.replace(name, &format!("/{}", name.trim_matches('@'))))
 }
 
-/// By value: the order of keys does not count. The suite is written by a tool to which `n` is text.
+/// Normalises `doc` for comparison, so that the order of keys does not count. `false` becomes `n`, because the tool
+/// that wrote the suite treats `n` as text.
 fn comparable(doc: Doc, dir: &str) -> Doc {
     match doc {
         Doc::Map(entries) => {
@@ -109,7 +111,7 @@ fn comparable(doc: Doc, dir: &str) -> Doc {
     }
 }
 
-/// What differs from the recording, if anything.
+/// Loads the configuration of `case`, and returns an error that says how the result differs from `golden`.
 fn check(case: &Case, golden: &Doc) -> Result<(), String> {
     let folder = tempfile::tempdir().expect("a folder");
     let dir = folder.path().to_str().expect("a name in UTF-8");

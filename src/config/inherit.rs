@@ -1,5 +1,5 @@
-//! Completes the file in place, so that its dump shows the result: integrations inherit from `global`, and relative
-//! paths start at the file's folder.
+//! Completes the decoded file in place, so that its dump shows the result: integrations inherit from `global`, and
+//! relative paths are resolved against the file's folder.
 
 use std::{collections::HashSet, path::Path};
 
@@ -16,7 +16,8 @@ use crate::{
     net::settings::{http::Http, paths::join},
 };
 
-/// Returns what is missing or contradictory, but nothing about blocks that have one of the `known` faults.
+/// Lets the integrations of `file` inherit from `global`, and resolves relative paths against `dir`. Returns errors for
+/// missing or contradictory settings, except in blocks that already have one of the `known` errors.
 pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     let is_faulty = |path: &str| known.iter().any(|fault| fault.is_within(path));
     let global = file.global.get_or_insert_with(|| Box::new(Global::initial()));
@@ -41,7 +42,8 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     faults
 }
 
-/// Each fault comes with the path of its integration.
+/// Lets the integrations of `receivers` inherit from `global`. Returns the errors, each with the path of its
+/// integration.
 pub fn complete_receivers(receivers: &mut [Receiver], global: &mut Global, dir: &Path) -> Vec<(String, Fault)> {
     let shared = Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir };
 

@@ -27,7 +27,7 @@ const NAMES: [(char, &str); 14] = [
     ('\u{feff}', "byte order mark"),
 ];
 
-/// Adds a remark to each fault that has such a character in a line that may be its cause, or in its own text.
+/// Adds a remark to each error whose line in `file`, or whose own message, has an invisible character.
 pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     let (mut message, mut faults) = match error {
         ConfigError::Invalid { message, faults } => (message, faults),
@@ -51,8 +51,8 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     ConfigError::Invalid { message, faults }
 }
 
-/// Looks at the fault's own line. An undefined name may also be misspelt where it is defined, and a wrong indentation
-/// may break the syntax in a later line.
+/// Returns a remark about an invisible character in the line of `fault`, or in another line that may be the cause. An
+/// undefined name may be misspelt where it is defined, and a wrong indentation may break the syntax in a later line.
 fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String> {
     let at = |number: u32| {
         let line = lines.get((number as usize).checked_sub(1)?)?;
@@ -83,7 +83,7 @@ fn in_line(number: usize, line: &str) -> Option<String> {
     Some(format!(" (line {number} has {})", described(found)))
 }
 
-/// An error quotes a character as it is, or as Go escapes it.
+/// Returns a remark if the error message `reason` quotes an invisible character, literally or as a Go escape.
 fn in_quotation(reason: &str) -> Option<String> {
     let escaped = || NAMES.iter().map(|(c, _)| *c).find(|c| reason.contains(&format!("\\u{:04x}", u32::from(*c))));
     let found = reason.chars().find(|c| is_invisible(*c)).or_else(escaped)?;
@@ -101,7 +101,8 @@ mod tests {
 
     use crate::config::{ConfigError, LoadOptions, parse};
 
-    /// The message and the reason of each fault.
+    /// Loads an invalid configuration with `route`, and returns the error's message and the reason of each of its
+    /// faults.
     fn said(route: &str) -> Vec<String> {
         let file = format!("route:\n{route}\nreceivers:\n- name: a\n");
         let Err(ConfigError::Invalid { message, faults }) = parse(&file, Path::new("/"), &LoadOptions::default())

@@ -1,4 +1,4 @@
-//! Holds docs/reference.md against the declared keys, their types and their defaults.
+//! Checks docs/reference.md against the declared keys, their types and their defaults.
 
 use super::schema::top::File;
 use crate::go::yaml::{

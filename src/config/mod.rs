@@ -1,13 +1,13 @@
-//! From a configuration file to a checked model.
+//! Loads a configuration file into a validated model.
 //!
-//! YAML comes in, a [`Config`] goes out in which every default is filled in, every global inherited and every
-//! reference resolved, together with the masked text that `/api/v2/status` shows. The dialect, the keys, the
-//! defaults and the error texts are Alertmanager's (tests/alertmanager/configuration.md).
+//! The result is a [`Config`] in which every default is filled in, every global inherited and every reference resolved,
+//! together with the *dump*: the masked text that `/api/v2/status` shows. The YAML dialect, the keys, the defaults and
+//! the error texts are Alertmanager's (tests/alertmanager/configuration.md).
 //!
-//! The steps: [`yaml`] (nodes) → `schema` and the integrations' settings (each block checked by itself) → `inherit` and
-//! `references` (across blocks) → `dump` and `convert` (the [`model`]).
+//! The steps are: [`yaml`] parses the text into nodes. `schema` and the integrations' settings check each block by
+//! itself. `inherit` and `references` work across blocks. `dump` and `convert` produce the dump and the [`model`].
 //!
-//! No error and no dump repeats a secret. Files that the configuration names are read where they are used.
+//! No error and no dump contains a secret. Files that the configuration names are read where they are used.
 
 mod content;
 mod convert;
@@ -56,17 +56,18 @@ use secret_files::{Finder, SecretFiles};
 pub use deprecations::ending_services;
 pub use model::*;
 
-/// Routes may nest a few hundred deep, which must not depend on the caller's stack size.
+/// The stack size of the thread that parses a configuration. Routes may nest a few hundred deep, and that must work
+/// whatever the caller's stack size.
 const STACK_BYTES: usize = 64 << 20;
 
-/// What the flags say about reading configuration.
+/// The command-line settings that affect how a configuration is loaded.
 #[derive(Clone, Debug, Default)]
 pub struct LoadOptions {
-    /// How matchers and label names are read.
+    /// The grammar for matchers, which also decides which label names are valid.
     pub mode: ParseMode,
-    /// With `--config.expand-env`.
+    /// The lookup for `$(NAME)` variables. `None` without `--config.expand-env`, so that nothing is expanded.
     pub environment: Option<Environment>,
-    /// `--config.extra-file`.
+    /// The path of a second file with the keys that only Carillon has (`--config.extra-file`).
     pub extra_file: Option<PathBuf>,
 }
 
@@ -74,24 +75,25 @@ pub struct LoadOptions {
 #[derive(Clone, Debug)]
 pub struct Loaded {
     pub config: Arc<Config>,
-    /// The effective configuration, secrets masked: `config.original` of `/api/v2/status`.
+    /// The effective configuration as YAML, with secrets masked. It is `config.original` in `/api/v2/status`.
     pub original: Arc<str>,
-    /// Hash of the file: `alertmanager_config_hash`.
+    /// The hash of the main file and the extra file, which is exported as `alertmanager_config_hash`.
     pub hash: u64,
-    /// The same without `--config.extra-file`, as an Alertmanager has it.
+    /// The hash of the main file alone, without `--config.extra-file`, to compare with an Alertmanager's.
     pub main_hash: u64,
-    /// Why Alertmanager would refuse the main file.
+    /// Why Alertmanager would refuse the main file, or `None` if it has no key that only Carillon knows.
     pub refused_by_alertmanager: Option<String>,
-    /// Hash of what the file says, secrets included; never 0. Comments, spacing, quotes, the order of keys and values
-    /// from the environment do not change it.
+    /// The hash of the configuration's content, secrets included. It is never 0. Comments, spacing, quotes, the order
+    /// of keys and values from the environment do not change it.
     pub content_hash: u64,
-    /// For the log: what was accepted but is likely meant otherwise.
+    /// Warnings to log about settings that were accepted but are probably mistakes.
     pub warnings: Vec<String>,
-    /// What loads and has no effect, so that notifications may be missing. [`load`] warns of each too.
+    /// Messages about parts of the configuration that load but have no effect, so that notifications may be missing.
+    /// [`load`] adds each to `warnings` too.
     pub ignored_parts: Vec<String>,
-    /// For the log: the files of secrets and certificates that [`load`] found unusable.
+    /// Warnings to log about the secret and certificate files that [`load`] found unusable.
     pub absent_files: Vec<String>,
-    /// All of those files, to check them again.
+    /// All secret and certificate files that the configuration names, so that they can be checked again later.
     pub secret_files: Arc<SecretFiles>,
     pub expansion: Arc<Expansion>,
 }
@@ -101,16 +103,16 @@ pub struct Loaded {
 pub enum ConfigError {
     #[error("{message}")]
     Invalid {
-        /// As Alertmanager has it: mostly only the first fault.
+        /// The error text as Alertmanager words it, which usually names only the first error.
         message: String,
-        /// All faults.
+        /// All errors that were found, each with its position in the file.
         faults: Vec<Fault>,
     },
     #[error("open {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{}: not UTF-8 at byte {at}", path.display())]
     NoText { path: PathBuf, at: usize },
-    /// The faults of `--config.extra-file`, each with its place.
+    /// The errors in `--config.extra-file` as one text, each with its file, line and key.
     #[error("{0}")]
     Extra(String),
 }
@@ -156,24 +158,25 @@ fn unread_document(path: &Path, text: &str) -> Option<String> {
     documents::first_unread(text).map(|line| format!("{}:{line}: {}", path.display(), documents::UNREAD))
 }
 
-/// The text of a configuration file.
+/// Reads the text of the configuration file at `path`.
 ///
 /// # Errors
-/// The file cannot be read, or holds no text.
+/// The file cannot be read, or is not valid text.
 pub fn read(path: &Path) -> Result<String, ConfigError> {
     let bytes = files::read_config(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
     encoding::text_of(bytes).map_err(|at| ConfigError::NoText { path: path.to_owned(), at })
 }
 
-/// Reads and checks configuration text, `dir` being the folder that relative paths start from.
+/// Parses and validates the configuration `text`. Relative paths in it are resolved against `dir`.
 ///
 /// # Errors
-/// The text is refused.
+/// The configuration is invalid.
 pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     parse_with_places(text, dir, options, |_, _| false).0
 }
 
-/// As [`parse`], with the chosen places of the text as it is written. A refused text has places too, if it is YAML.
+/// Like [`parse`], but also returns the path and line of each key that `choice` selects, with its unexpanded value.
+/// These are returned for an invalid configuration too, as long as `text` is YAML.
 pub fn parse_with_places(
     text: &str,
     dir: &Path,
@@ -212,7 +215,7 @@ fn expand_and_decode(text: &str, mut tree: Tree, dir: &Path, options: &LoadOptio
         .map_err(|error| expansion.hide_from(error, text))
 }
 
-/// Does the work on a thread whose stack is large enough for documents of any depth that is accepted.
+/// Runs `work` on a thread whose stack is large enough for the most deeply nested document that is accepted.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -247,13 +250,13 @@ pub fn load_http_config(path: &Path) -> Result<HttpConfig, ConfigError> {
     Ok(http_config(&block))
 }
 
-/// The `http_config` with all defaults.
+/// Returns an `http_config` with all defaults.
 #[must_use]
 pub fn default_http_config() -> HttpConfig {
     http_config(&Http::initial())
 }
 
-/// Fails if the decoder has recorded faults, or if there are `others`.
+/// Returns an error if `decoder` has recorded any, or if `others` is not empty.
 fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), ConfigError> {
     let message = decoder.message().or_else(|| others.first().map(|fault| fault.reason.clone()));
     let Some(message) = message else { return Ok(()) };
@@ -306,7 +309,7 @@ fn decode(
     inherit::complete_routed_receivers(&mut file);
 
     let warnings = decoder.warnings.iter().map(|warning| expansion.hide(warning)).collect();
-    // The model can take its memory.
+    // Free the YAML tree first, so that the model can reuse its memory.
     drop(tree);
 
     let config = convert::config(&file)?;
@@ -327,7 +330,7 @@ fn decode(
     })
 }
 
-/// The first six bytes of the MD5 of the file and its expanded values, the lowest first.
+/// Hashes `text` and the values that were expanded in it. The hash is the first six bytes of their MD5, little-endian.
 fn hash(text: &str, expansion: &Expansion) -> u64 {
     let add = |digest: Md5, value: &str| digest.chain_update([0]).chain_update(value);
     let digest = expansion.values().fold(Md5::new_with_prefix(text), add).finalize();

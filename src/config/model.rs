@@ -1,5 +1,5 @@
-//! The checked model: what the rest of the program reads. Every default is filled in, every reference
-//! resolved, every matcher compiled. How it is read from YAML, and written back masked, is elsewhere.
+//! The validated configuration, which the rest of the program reads. Every default is filled in, every reference
+//! resolved, and every matcher parsed. `schema` decodes it from YAML, and `dump` writes it back.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -22,22 +22,23 @@ pub struct Config {
     pub global: Global,
     pub route: Arc<Route>,
     pub inhibit_rules: Vec<InhibitRule>,
-    /// In file order, unused ones included.
+    /// All receivers in the order of the file, including those that no route uses.
     pub receivers: Vec<Arc<Receiver>>,
-    /// The same receivers.
+    /// The same receivers as in `receivers`, by name.
     pub receivers_by_name: Arc<HashMap<Arc<str>, Arc<Receiver>>>,
-    /// Globs, relative ones already joined to the file's folder.
+    /// The glob patterns of the template files. Relative ones are already resolved against the configuration's folder.
     pub templates: Vec<PathBuf>,
-    /// `time_intervals` and `mute_time_intervals`: one namespace.
+    /// The entries of `time_intervals` and `mute_time_intervals` by name. The two lists share one namespace.
     pub time_intervals: BTreeMap<String, Arc<TimeInterval>>,
-    /// `None`: no block in the file, tracing is off.
+    /// The `tracing` block. `None` if the file has none, which turns tracing off.
     pub tracing: Option<TracingConfig>,
-    /// `None`: no block in the file. Acts only with the feature flag `event-recorder`.
+    /// The `event_recorder` block, or `None` if the file has none. It takes effect only with the feature flag
+    /// `event-recorder`.
     pub event_recorder: Option<EventRecorderConfig>,
 }
 
 impl Config {
-    /// The receiver of that name.
+    /// Returns the receiver called `name`, if there is one.
     #[must_use]
     pub fn receiver(&self, name: &str) -> Option<&Arc<Receiver>> {
         self.receivers_by_name.get(name)
@@ -47,19 +48,20 @@ impl Config {
 /// The parts of `global` that are used at run time. Integrations inherit theirs at load time.
 #[derive(Clone, Debug)]
 pub struct Global {
-    /// How long an alert without `endsAt` fires. Zero: it is resolved on arrival.
+    /// How long an alert without `endsAt` fires. With zero it is resolved on arrival.
     pub resolve_timeout: Duration,
     pub http: HttpConfig,
 }
 
-/// One node of the routing tree, inheritance applied (except the intervals, which are not inherited).
+/// One node of the routing tree, with the settings inherited from its parent filled in. Time intervals are not
+/// inherited.
 #[derive(Clone, Debug)]
 pub struct Route {
     pub receiver: Arc<str>,
     pub group_by: Vec<String>,
-    /// `group_by: ['...']`.
+    /// Whether alerts are grouped by all labels (`group_by: ['...']`).
     pub group_by_all: bool,
-    /// Sorted by name, value, type.
+    /// The route's own matchers, sorted by name, value and operator.
     pub matchers: Matchers,
     pub continue_: bool,
     pub group_wait: Duration,
@@ -67,13 +69,13 @@ pub struct Route {
     pub repeat_interval: Duration,
     pub mute_time_intervals: Vec<String>,
     pub active_time_intervals: Vec<String>,
-    /// Template strings, parent's merged in.
+    /// The route's labels, including those inherited from its parent. The values are templates.
     pub labels: BTreeMap<String, String>,
     pub routes: Vec<Arc<Route>>,
-    /// Keys from the root joined by `/`; shared by siblings of equal matchers
-    /// (tests/alertmanager/matchers-and-time.md).
+    /// The matchers of all routes from the root to this one, joined by `/`. Siblings with equal matchers have the same
+    /// key (tests/alertmanager/matchers-and-time.md).
     pub key: Arc<str>,
-    /// Like `key` with `/index` after each level: unique.
+    /// A unique id of the route. It is like `key`, but has the route's index among its siblings after each level.
     pub id: Arc<str>,
 }
 
@@ -90,7 +92,7 @@ impl Route {
         self.all_routes().into_iter().map(|route| &*route.receiver).collect()
     }
 
-    /// The name and the template of each label.
+    /// Returns the name and the template of each of the route's labels.
     #[must_use]
     pub fn label_templates(&self) -> Vec<(&str, &str)> {
         self.labels.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect()
@@ -108,9 +110,9 @@ pub struct InhibitRule {
 #[derive(Clone, Debug)]
 pub struct Receiver {
     pub name: Arc<str>,
-    /// Includes `name`.
+    /// The receiver's labels, which always include `name`.
     pub labels: Labels,
-    /// In dump order of the lists, then list order.
+    /// The integrations, ordered by kind as in the dump of the configuration, and then as they are listed in the file.
     pub integrations: Vec<IntegrationConfig>,
 }
 
@@ -120,13 +122,13 @@ pub struct EventRecorderConfig {
     pub files: Vec<EventFileOutput>,
     pub webhooks: Vec<EventWebhookOutput>,
     pub kafkas: Vec<EventKafkaOutput>,
-    /// The name of each output.
+    /// The name of each output that writes to standard output.
     pub stdouts: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
 pub struct EventFileOutput {
-    /// Empty if none is given, as for all outputs.
+    /// The output's name. As for all kinds of output, it is empty if the file gives none.
     pub name: String,
     pub path: PathBuf,
 }
@@ -143,7 +145,7 @@ pub struct EventWebhookOutput {
     pub batch: Option<EventBatch>,
 }
 
-/// Several events in one request, as a JSON array.
+/// The limits for sending several events in one webhook request, as a JSON array.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventBatch {
     pub max_events: usize,
@@ -157,13 +159,13 @@ pub struct EventKafkaOutput {
     pub brokers: Vec<String>,
     pub topic: String,
     pub client_id: String,
-    /// `json` or `protobuf`.
+    /// The encoding of events: `json` or `protobuf`.
     pub format: String,
-    /// `none`, `leader` or `all`.
+    /// Which brokers have to acknowledge a write: `none`, `leader` or `all`.
     pub acks: String,
-    /// `none`, `gzip`, `snappy`, `lz4` or `zstd`.
+    /// The compression codec: `none`, `gzip`, `snappy`, `lz4` or `zstd`.
     pub compression: String,
     pub buffer_size: usize,
-    /// `None`: plaintext.
+    /// The TLS settings, or `None` for a plaintext connection.
     pub tls: Option<TlsConfig>,
 }

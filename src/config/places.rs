@@ -1,31 +1,33 @@
-//! The path, line and value of each key and list element of a YAML file.
+//! Lists the *places* of a YAML file: its keys and list elements, each with path, line and value. Errors and warnings
+//! use them to point to a line.
 
 use std::{collections::HashMap, fmt::Write as _};
 
 use crate::go::yaml::{Kind, NodeId, Tree};
 
-/// Aliases can make a small file large.
+/// The maximum number of keys and list elements that are listed through YAML aliases, which can expand a small file
+/// enormously.
 const ALIASED_PLACES_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 128;
 
-/// One key of a map or one element of a list.
+/// One map key or list element in a YAML file, with its path, value and line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// `route.routes[0].receiver`.
+    /// The path from the root, such as `route.routes[0].receiver`.
     pub path: String,
-    /// Empty for an element of a list.
+    /// The map key, or the empty string for a list element.
     pub key: String,
-    /// Empty for maps and lists.
+    /// The scalar value, or the empty string if the value is a map, a list or an alias.
     pub value: String,
     pub line: u32,
 }
 
-/// All places of a text, from the top; none if it is no YAML.
+/// Returns all keys and list elements of `text`, in the order of the file. Empty if `text` is not valid YAML.
 pub fn places(text: &str) -> Vec<Place> {
     Tree::parse(text).map(|tree| of_tree(&tree, ALL)).unwrap_or_default()
 }
 
-/// Chooses places by their key and value.
+/// A predicate that selects the entries of a YAML file by their key and value.
 pub type Choice = fn(&str, &str) -> bool;
 
 pub const ALL: Choice = |_, _| true;
@@ -38,12 +40,12 @@ pub(super) fn of_tree(tree: &Tree, is_chosen: Choice) -> Vec<Place> {
     walk.found
 }
 
-/// The line of each path. If a path occurs twice, the first line counts.
+/// Maps the path of each of `places` to its line. If a path occurs twice, the first line counts.
 pub fn lines_by_path(places: &[Place]) -> HashMap<&str, u32> {
     places.iter().rev().map(|place| (&*place.path, place.line)).collect()
 }
 
-/// The line of the path, or of the nearest block around it.
+/// Returns the line of the key at `path`, or else that of the nearest enclosing block that `places` has.
 pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
     let mut path = path;
     loop {

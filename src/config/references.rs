@@ -29,7 +29,8 @@ impl Report<'_> {
     }
 }
 
-/// Returns the faults, without those that follow from the `known` ones.
+/// Checks the root route, and the names of receivers and time intervals. Returns the errors, except those that follow
+/// from the `known` ones.
 pub fn check(file: &File, known: &[Fault]) -> Vec<Fault> {
     let mut report = Report { known, found: Vec::new() };
     // With a whole section misspelt or unreadable, every name in it would be reported as undefined.
@@ -74,7 +75,7 @@ fn check_receivers(file: &File, report: &mut Report<'_>) {
         let name = receiver.name.as_str();
         let path = format!("receivers[{index}]");
         if name.is_empty() && report.is_faulty(&path) {
-            // Any route may mean this receiver.
+            // The receiver's name could not be read, so any route might refer to it.
             return;
         }
         if !names.insert(name) {

@@ -1,4 +1,4 @@
-//! What a file becomes, and what is refused.
+//! Tests of what a configuration file is loaded as, and which files are refused.
 
 use std::{path::Path, time::Duration};
 
@@ -264,7 +264,7 @@ fn bombs_of_aliases_are_refused() {
     assert!(refused(&text).contains("excessive aliasing"));
 }
 
-/// Every secret that a file can hold, each of which is the word `geheim`.
+/// A configuration with every kind of secret, each set to the word `geheim`.
 const SECRETS: &str = "
 global:
   http_config:

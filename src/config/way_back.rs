@@ -1,11 +1,11 @@
-//! Keys that only Carillon has, and that make Alertmanager refuse the file.
+//! Finds the keys that block a rollback to Alertmanager, because only Carillon knows them.
 
 use std::collections::BTreeSet;
 
 use super::schema::top::File;
 use crate::integrations;
 
-/// One line that names these keys, if the configuration has any.
+/// Returns a message that names the keys in `file` that Alertmanager would refuse, or `None` if there are none.
 #[must_use]
 pub fn refused_by_alertmanager(file: &File) -> Option<String> {
     let kinds =

@@ -66,7 +66,8 @@ impl EventRecorder {
     }
 }
 
-/// Checks the names of one kind of output. Names are optional, so that files written for Alertmanager 0.34 load.
+/// Checks the `names` of one kind of event output. Names are optional, so that files written for Alertmanager 0.34
+/// load.
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
     let mut seen = HashSet::new();
     for name in names.filter(|name| !name.is_empty()) {

@@ -1,4 +1,4 @@
-//! `route`, `inhibit_rules` and the time intervals.
+//! The sections `route`, `inhibit_rules`, `time_intervals` and `mute_time_intervals`.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::{
     net::settings::values::{MatcherList, Pattern, PromDuration},
 };
 
-/// In `group_by`: all labels.
+/// The entry of `group_by` that stands for all labels.
 pub const ALL_LABELS: &str = "...";
 
 structure! {
@@ -78,7 +78,8 @@ impl Route {
     }
 }
 
-/// The old keys take only names of the classic kind, whatever the mode.
+/// Checks the label names in a deprecated key such as `match` or `match_re`. They must be classic names, whatever the
+/// parse mode.
 fn check_classic_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
     match names.find(|name| !valid_label_name(ParseMode::Classic, name)) {
         Some(name) => Err(Stop::because(format!("invalid label name {}", quote(name)))),
@@ -86,7 +87,8 @@ fn check_classic_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Resul
     }
 }
 
-/// `None`: inherited. An empty list is not, but prints as if it were, as in Alertmanager.
+/// A route's `group_by`, or `None` if it is inherited. An empty list overrides the parent's, but is left out of the
+/// dump, as in Alertmanager.
 #[derive(Clone, Debug, Default)]
 pub struct GroupBy(pub Option<Vec<String>>);
 
@@ -106,7 +108,7 @@ impl Dump for GroupBy {
     }
 }
 
-/// `match_re` and its like.
+/// A map from label names to regular expressions, as in `match_re`, `source_match_re` and `target_match_re`.
 #[derive(Clone, Debug, Default)]
 pub struct Patterns(pub BTreeMap<String, Pattern>);
 
@@ -212,7 +214,8 @@ impl Spec {
     }
 }
 
-/// A list that, given but empty, is not the same as absent: it never matches.
+/// An optional list of ranges in a time interval. An absent list (`None`) matches any time, whereas an empty one never
+/// matches.
 #[derive(Clone, Debug)]
 pub struct Ranges<T>(pub Option<Vec<T>>);
 
@@ -236,7 +239,7 @@ impl<T: Dump> Dump for Ranges<T> {
 
     fn dump(&self) -> Doc {
         let items: Vec<Doc> = self.0.iter().flatten().map(Dump::dump).collect();
-        // Maps stand in block style, single values in one line.
+        // Maps are written in block style, and scalars in one line.
         if items.iter().any(|item| matches!(item, Doc::Map(_))) { Doc::List(items) } else { Doc::FlowList(items) }
     }
 

@@ -1,4 +1,4 @@
-//! The whole file, `global` and `receivers`.
+//! The top level of the configuration file, and its sections `global` and `receivers`.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Finds the keys that name files in a completed configuration. There each path is the one that will be opened:
-//! inherited, expanded, and joined to the configuration's folder if its key is one of those.
+//! Finds the keys that name files in a fully loaded configuration. There each path is the one that will be opened:
+//! inherited, expanded, and resolved against the configuration's folder if that applies to its key.
 
 use std::{collections::HashSet, path::Path};
 
@@ -20,7 +20,7 @@ use crate::{
     net::settings::http::GRANT_JWT,
 };
 
-/// Keys in these maps are chosen by users and are not settings.
+/// The maps whose keys are chosen by users, so that a key ending in `_file` there does not name a file.
 const USERS_MAPS: [&str; 9] = [
     "attributes",
     "claims",
@@ -33,14 +33,15 @@ const USERS_MAPS: [&str; 9] = [
     "proxy_connect_header",
 ];
 
-/// Collects the keys of the main file, and then those of the second one.
+/// Collects the keys that name secret or certificate files, first from the main file and then from
+/// `--config.extra-file`.
 pub struct Finder<'e> {
     expansion: &'e Expansion,
     routed: HashSet<String>,
     found: Vec<SecretFile>,
 }
 
-/// What all keys below a block have in common.
+/// The context that all keys below a block share: their receiver, their file, and whether they are in use.
 #[derive(Clone, Copy, Default)]
 struct Owner<'a> {
     receiver: Option<&'a str>,
@@ -48,7 +49,7 @@ struct Owner<'a> {
     is_used: bool,
 }
 
-/// The settings beside a key, and their path.
+/// A map of settings in the configuration, with its path.
 #[derive(Clone, Copy)]
 struct Block<'a> {
     path: &'a str,
@@ -101,7 +102,8 @@ impl<'e> Finder<'e> {
         for (key, value) in block.entries {
             let Doc::Text(key) = key else { continue };
             match (key.as_str(), value) {
-                // A receiver reads Slack's token as its `credentials_file`, whose path is resolved.
+                // Slack's token file is checked as the `credentials_file` that it is copied to, because that has the
+                // resolved path.
                 ("app_token_file", _) => {}
                 ("headers" | "http_headers", Doc::Map(headers)) => {
                     self.add_headers(&format!("{path}.{key}"), headers, owner);
@@ -122,7 +124,7 @@ impl<'e> Finder<'e> {
         }
     }
 
-    /// A header may take values from `files`, and a value may be empty.
+    /// Adds the `files` from which HTTP `headers` take their values. These files may be empty.
     fn add_headers(&mut self, path: &str, headers: &[(Doc, Doc)], owner: Owner<'_>) {
         for header in headers {
             let (Doc::Text(name), Doc::Map(entries)) = header else { continue };
@@ -172,7 +174,7 @@ impl<'a> Block<'a> {
         self.get(key).is_some_and(|value| *value != Doc::Null && *value != Doc::from(""))
     }
 
-    /// Whether the settings beside the key leave a use for its file.
+    /// Whether the file of `key` is read at all, given the other settings in this block.
     fn reads(self, key: &str) -> bool {
         let is_jwt = || self.get("grant_type") == Some(&Doc::from(GRANT_JWT));
         match key {
@@ -186,8 +188,8 @@ impl<'a> Block<'a> {
 
     fn may_be_empty(self, key: &str) -> bool {
         match key {
-            // Some services take a token as one half of a login, a public OAuth client has no secret, and a chat's
-            // robot without one does not sign.
+            // Some services take a token as the user name or password alone, a public OAuth client has no secret, and a
+            // chat bot without a secret does not sign its requests.
             "username_file" | "password_file" | "client_secret_file" | "secret_file" => true,
             // Without a secret for CRAM-MD5, the login uses the password.
             "auth_secret_file" => self.has("auth_password") || self.has("auth_password_file"),

@@ -1,7 +1,7 @@
-//! The files of secrets and certificates that a configuration names, and which of them cannot be used. They are read
-//! for each notification, so without this check a lost page would be the first sign.
+//! Checks that the secret and certificate files which a configuration names can be used. They are read for each
+//! notification, so without this check a lost notification would be the first sign of a problem.
 //!
-//! `keys` finds them in the configuration, and `probe` tries them. Nothing of their content leaves `probe`.
+//! `keys` finds the files in the configuration, and `probe` tries to read them. None of their content leaves `probe`.
 
 mod keys;
 mod probe;
@@ -21,25 +21,28 @@ pub(super) use self::keys::Finder;
 pub use self::probe::is_hanging;
 use self::probe::{Fault, Target};
 
-/// Unusable files that the log and the tools name one by one.
+/// The maximum number of unusable files that the log and the tools list individually.
 pub const LISTED_MAX: usize = 20;
 
-/// One key that names a file.
+/// One configuration key that names a secret or certificate file.
 #[derive(Clone, Debug)]
 pub struct SecretFile {
-    /// `receivers[0].pagerduty_configs[0].routing_key_file`, also if it is inherited from `global`.
+    /// The key's path, such as `receivers[0].pagerduty_configs[0].routing_key_file`. It names the integration's key
+    /// even if the value is inherited from `global`.
     pub key: String,
-    /// Set if the key is in `--config.extra-file`.
+    /// The path of `--config.extra-file` if the key is in that file, and `None` if it is in the main file.
     pub extra_file: Option<PathBuf>,
-    /// The path without the values of variables.
+    /// The file's path for messages, with the values of environment variables masked.
     pub shown_path: String,
     receiver: Option<String>,
     target: Target,
-    /// False in `global`, in a receiver without a route, and where another key takes precedence.
+    /// Whether the file is ever read. It is not for a key in `global`, in a receiver without a route, or where another
+    /// key takes precedence.
     is_used: bool,
     may_be_empty: bool,
     is_read_at_load: bool,
-    /// The integration keeps the empty secret until the next reload.
+    /// Whether the file was empty at the last load, and its integration reads it only then. The secret stays empty
+    /// until the next reload.
     was_loaded_empty: bool,
 }
 
@@ -51,7 +54,7 @@ pub struct Unusable<'f> {
     other_keys: usize,
 }
 
-/// All such keys of a configuration, and the result of the last check.
+/// All keys of a configuration that name secret or certificate files, and the result of the last check of those files.
 #[derive(Debug, Default)]
 pub struct SecretFiles {
     files: Vec<SecretFile>,
@@ -59,19 +62,20 @@ pub struct SecretFiles {
 }
 
 impl SecretFiles {
-    /// A line for each file in use that the last check found unusable. Touches no file.
+    /// Returns a message for each file in use that the last check found unusable. Does not access any file.
     #[must_use]
     pub fn unusable(&self) -> Arc<[String]> {
         Arc::clone(&self.unusable.lock())
     }
 
-    /// Checks the files in use again. Blocks, but not for long if a file hangs.
+    /// Checks the files in use again. It blocks, but gives up on a file that hangs after a short timeout.
     pub fn check(&self) {
         let lines = lines(&self.unusable_in_use());
         *self.unusable.lock() = lines;
     }
 
-    /// The same files after their first check, which notes the secrets that are loaded empty.
+    /// Checks the files for the first time, and returns a copy with the result. The copy also records which secrets
+    /// were loaded empty.
     pub(super) fn checked_at_load(&self) -> Self {
         let found = self.unusable_in_use();
         let empty: HashSet<&Target> =
@@ -88,8 +92,9 @@ impl SecretFiles {
         unusable(self.files.iter().filter(|file| file.is_used))
     }
 
-    /// For a tool, which knows neither the server's working directory nor its variables: a relative path may also
-    /// start at `dir`. Files that are not in use count too.
+    /// Returns the unusable files for a command-line tool, including files that are not in use. A tool knows neither
+    /// the server's working directory nor its variables. So a relative path may also be relative to `dir`, and paths
+    /// with `$(NAME)` are skipped.
     #[must_use]
     pub fn unusable_from(&self, dir: &Path) -> Vec<Unusable<'_>> {
         let is_known = |file: &&SecretFile| !file.target.path.to_string_lossy().contains("$(");
@@ -105,7 +110,7 @@ impl SecretFiles {
 }
 
 impl Unusable<'_> {
-    /// The path, and what is wrong with it.
+    /// Returns the file's path and what is wrong with the file.
     #[must_use]
     pub fn what(&self) -> String {
         format!("{}: {}", self.file.shown_path, self.fault)
@@ -130,7 +135,8 @@ impl fmt::Display for Unusable<'_> {
     }
 }
 
-/// A warning for each of the first lines, and one that counts the rest.
+/// Turns the messages about unusable files into warnings: one for each of the first [`LISTED_MAX`], and one that counts
+/// the rest.
 #[must_use]
 pub fn warnings(lines: &[String]) -> Vec<String> {
     let listed = lines.iter().take(LISTED_MAX).map(|line| format!("a secret file cannot be used: {line}"));
@@ -142,7 +148,8 @@ fn lines(found: &[Unusable<'_>]) -> Arc<[String]> {
     found.iter().map(ToString::to_string).collect()
 }
 
-/// Each file is tried and reported once, however many keys name it.
+/// Tries to read `files`, and returns the unusable ones. Each file is tried and reported once, however many keys name
+/// it.
 fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>> {
     let mut targets = Vec::new();
     let mut keys: HashMap<&Target, Vec<&SecretFile>> = HashMap::new();
@@ -160,7 +167,7 @@ fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>
         let fault = faults.remove(target).unwrap_or(Fault::LoadedEmpty);
         match fault {
             Fault::Empty => affected.retain(|file| !file.may_be_empty),
-            // Only a webhook renders its URL, and what comes of that depends on the alerts.
+            // Only a webhook's URL may be a template. It cannot be checked, because the result depends on the alerts.
             Fault::NoUrl { is_template: true } => affected.retain(|file| !file.key.contains(".webhook_configs[")),
             Fault::LoadedEmpty => affected.retain(|file| file.was_loaded_empty),
             _ => {}

@@ -1,4 +1,4 @@
-//! Tries files as a notification would read them, but takes nothing out of a pipe and does not wait for a dead mount.
+//! Tries to read files as a notification would, but without consuming a pipe or waiting for a dead mount.
 
 use std::{
     collections::HashMap,
@@ -17,9 +17,9 @@ use crate::net::{
     settings::SecretSource,
 };
 
-/// How long one file may take.
+/// How long reading one file may take before the file counts as hanging.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Threads that may wait for files that hang.
+/// The maximum number of threads that may be blocked on hanging files.
 const HANGING_MAX: usize = 16;
 
 static HANGING: Hanging = Hanging(Mutex::new(Vec::new()));
@@ -30,16 +30,16 @@ pub(super) struct Target {
     pub content: Content,
 }
 
-/// What a file should hold.
+/// The kind of content that a secret or certificate file should have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Content {
     Text,
-    /// It may have any encoding.
+    /// A PEM certificate or key. Unlike the other kinds, the file need not be valid UTF-8.
     Pem,
     Url,
 }
 
-/// What is wrong with a file. No text has its path or its content.
+/// What is wrong with a secret file. The messages contain neither its path nor its content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Fault {
     #[error("{0}")]
@@ -64,16 +64,16 @@ impl From<io::Error> for Fault {
     }
 }
 
-/// The threads that were left behind, each with the file that it waits for. Such a call cannot be cancelled.
+/// The abandoned threads that are blocked on a file, each with that file's path. A blocked read cannot be cancelled.
 #[derive(Default)]
 struct Hanging(Mutex<Vec<(PathBuf, JoinHandle<()>)>>);
 
-/// The files that have a fault.
+/// Tries to read `targets`, and returns the unusable ones, each with its problem.
 pub(super) fn faults(targets: &[Target]) -> HashMap<Target, Fault> {
     HANGING.faults(targets, PATIENCE, try_to_read)
 }
 
-/// Whether an earlier check still waits for this file.
+/// Whether a thread of an earlier check is still blocked on the file at `path`.
 #[must_use]
 pub fn is_hanging(path: &Path) -> bool {
     HANGING.has(path)
@@ -90,7 +90,8 @@ impl Hanging {
         threads.len() >= HANGING_MAX
     }
 
-    /// Stops at the first file that newly hangs. The next call passes over that one, and so gets further.
+    /// Calls `read` for each of `targets` on another thread, and returns the problems. It stops at the first file that
+    /// takes longer than `timeout`. The next call skips that file, and so gets further.
     fn faults(
         &self,
         targets: &[Target],

@@ -15,7 +15,8 @@ fn folder() -> TempDir {
     dir
 }
 
-/// `DIR` stands for the folder. `lists` belong to the receiver `r`, which has a route.
+/// Loads a configuration whose routed receiver `r` has the integrations `lists`, followed by `rest`. `DIR` in either
+/// stands for `dir`.
 fn loaded(dir: &TempDir, lists: &str, rest: &str, options: &LoadOptions) -> Loaded {
     let text = format!("route: {{receiver: r}}\nreceivers:\n- {{name: r, {lists}}}\n{rest}");
     let path = dir.path().join("am.yml");
@@ -149,7 +150,7 @@ fn a_pipe_is_not_opened() {
     let dir = folder();
     assert!(Command::new("mkfifo").arg(dir.path().join("pipe")).status().unwrap().success());
 
-    // It has no writer, so opening it would hang.
+    // The pipe has no writer, so opening it would hang.
     assert_eq!(reported(&dir, "webhook_configs: [{url_file: DIR/pipe}]", ""), "");
 }
 

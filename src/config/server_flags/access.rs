@@ -8,14 +8,14 @@ use ipnet::IpNet;
 use super::{CliError, Values};
 use crate::alert::matcher::{Matcher, ParseMode, parse_matchers};
 
-/// The default trusts no proxy and restricts nobody.
+/// The settings that identify users and limit what they may silence. The default trusts no proxy and restricts nobody.
 #[derive(Clone, Debug, Default)]
 pub struct AccessOptions {
     pub proxy: Option<TrustedProxy>,
     pub rules: Vec<SilenceRule>,
 }
 
-/// The proxies that sign users in, and the headers in which they name them.
+/// The authenticating proxies that are trusted, and the headers in which they pass the user's name and groups.
 #[derive(Clone, Debug)]
 pub struct TrustedProxy {
     pub networks: Vec<IpNet>,
@@ -23,12 +23,12 @@ pub struct TrustedProxy {
     pub groups_header: Option<HeaderName>,
 }
 
-/// One `--web.may-silence`.
+/// One value of `--web.may-silence`: a user or group, and the alerts that they may silence.
 #[derive(Clone, Debug)]
 pub struct SilenceRule {
-    /// Of a user or a group.
+    /// The name of a user or of a group.
     pub name: String,
-    /// Empty: all alerts.
+    /// The matchers for the alerts that may be silenced. An empty list allows all alerts.
     pub matchers: Arc<[Matcher]>,
 }
 
@@ -45,7 +45,7 @@ impl FromStr for SilenceRule {
 
         // The classic grammar would read a missing brace or quote as part of a value.
         let matchers = parse_matchers(ParseMode::Utf8, matchers).map_err(|error| error.to_string())?;
-        // In a silence, such a matcher is not about the value of a label.
+        // In a silence, `__label_names__` has a special meaning, and does not match the value of a label.
         if matchers.iter().any(|matcher| matcher.name().starts_with("__")) {
             return Err("label names that begin with __ are reserved".to_owned());
         }

@@ -1,4 +1,4 @@
-//! The error of a command line: Alertmanager's text, and a hint that is no part of it.
+//! Errors in the command line: Alertmanager's text, and a separate hint.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
@@ -19,14 +19,15 @@ impl CliError {
         CliError { hint: hint.into(), ..self }
     }
 
-    /// What to try instead. Scripts may compare the message with Alertmanager's, so this gets a line of its own.
+    /// Returns advice on what to try instead, if there is any. It is separate from the message, because scripts may
+    /// compare that with Alertmanager's.
     #[must_use]
     pub fn hint(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 }
 
-/// Alertmanager's text for an error of `clap`.
+/// Converts an error of `clap` to one with Alertmanager's text.
 pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
     let arg = context(error, ContextKind::InvalidArg);
     let flag = arg.split([' ', '=']).next().unwrap_or_default();
@@ -43,7 +44,7 @@ pub(crate) fn alertmanager_error(error: &clap::Error) -> CliError {
     })
 }
 
-/// Alertmanager's text for an argument that it does not know.
+/// Returns Alertmanager's error text for the unknown argument `arg`.
 pub(super) fn unknown(arg: &str) -> String {
     let flag = arg.split([' ', '=']).next().unwrap_or_default();
     if arg.starts_with("--") {
@@ -55,7 +56,7 @@ pub(super) fn unknown(arg: &str) -> String {
     }
 }
 
-/// What the error says of this kind, or an empty text.
+/// Returns the detail of `kind` that the `clap` error carries, or the empty string if it has none.
 pub(super) fn context(error: &clap::Error, kind: ContextKind) -> &str {
     match error.get(kind) {
         Some(ContextValue::String(text)) => text,

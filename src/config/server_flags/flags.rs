@@ -6,7 +6,7 @@ pub(super) enum Kind {
     Text,
     Duration,
     Number,
-    /// With the name of the flag that negates it.
+    /// A switch without a value. The field is the name of the flag that negates it.
     Bool(&'static str),
     Repeated,
 }
@@ -26,7 +26,7 @@ use Kind::{Bool, Duration, Number, Repeated, Text};
 
 const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since there is no garbage collector.";
 
-/// Each section of `--help` keeps this order.
+/// All flags of the server. Each section of `--help` lists its flags in this order.
 pub(super) const FLAGS: &[Flag] = &[
     flag("config.file", Text, "alertmanager.yml", "Configuration file."),
     flag(

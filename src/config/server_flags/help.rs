@@ -24,7 +24,8 @@ enum Section {
     WithoutEffect,
 }
 
-/// The first title is Alertmanager's only one, at which a script may begin to read.
+/// The sections of `--help` with their titles. The first title is Alertmanager's only one, because a script may look
+/// for it.
 const SECTIONS: [(Section, &str); 11] = [
     (Section::General, "Flags"),
     (Section::Configuration, "Configuration"),
@@ -63,7 +64,7 @@ impl Section {
     }
 }
 
-/// The purpose, and the line after the program's name.
+/// The examples in `--help`, each as its purpose and its arguments.
 const EXAMPLES: [(&str, &str); 4] = [
     (
         "Run one node, with the web UI at http://localhost:9093",
@@ -77,7 +78,7 @@ const EXAMPLES: [(&str, &str); 4] = [
 const WIDTH: usize = 80;
 const COLUMN: usize = 33;
 
-/// `--help`, for the program that was called as `program`.
+/// Returns the text of `--help`. `program` is the name by which the program was called.
 pub(super) fn of_server(program: &str) -> String {
     let mut text = format!("usage: {program} [<flags>]\n       {program} demo\n\nExamples:");
     for (purpose, line) in EXAMPLES {
@@ -114,7 +115,7 @@ $TMPDIR/carillon-demo-PID (by default below /tmp). They are removed at the end,
 unless the demo has failed.
 ";
 
-/// `demo --help`.
+/// Returns the text of `demo --help`.
 pub(super) fn of_demo(program: &str) -> String {
     format!("usage: {program} demo\n\n{DEMO}\n`{program} --help` shows the flags of the server.\n")
 }
@@ -190,7 +191,7 @@ carillon \-\-config.file=alertmanager.yml \-\-cluster.peer=b:9094 \-\-cluster.pe
 \fBcarillonctl\fR(1). Packages install the manual in /usr/share/doc/carillon.
 "#;
 
-/// `--help-man`: a troff page.
+/// Returns the manual page in troff format, for `--help-man`.
 pub(super) fn man_page() -> String {
     let mut text = String::from(MAN_PAGE_HEAD);
     for (section, title) in SECTIONS {
@@ -205,7 +206,7 @@ pub(super) fn man_page() -> String {
     text + MAN_PAGE_END
 }
 
-/// `--completion-bash`: all long flags, a line each.
+/// Returns all long flags, one per line, for `--completion-bash`.
 pub(super) fn names_for_completion() -> String {
     let mut text = String::from("--help\n--version\n");
     for flag in FLAGS {

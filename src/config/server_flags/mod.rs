@@ -36,46 +36,47 @@ use crate::{
     go::re2::Anchored,
 };
 
-/// What the arguments ask for.
+/// What the command line asks the program to do.
 #[derive(Debug)]
 pub enum Command {
     Run(Box<Options>),
-    /// Text for standard output; exit status 0.
+    /// Print this text to standard output, and exit with status 0.
     Print(String),
 }
 
-/// All flags, checked.
+/// The server's settings from the command line, parsed and validated.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub config_file: PathBuf,
     pub config_extra_file: Option<PathBuf>,
-    /// The time between checks for a changed configuration; `None`: there are none.
+    /// The time between checks for a changed configuration. `None` if automatic reloading is off.
     pub config_auto_reload: Option<Duration>,
     pub config_expand_env: bool,
     pub storage_path: PathBuf,
     pub retention: Duration,
-    /// Never zero.
+    /// The time between garbage collections and snapshots of the silences and the notification log. Never zero.
     pub maintenance_interval: Duration,
-    /// 0: no limit.
+    /// The maximum number of silences. 0 means no limit.
     pub max_silences: usize,
-    /// 0: no limit.
+    /// The maximum size of one silence. 0 means no limit.
     pub max_silence_size_bytes: usize,
     pub acknowledgements: bool,
     pub silences_send_resolved: bool,
     pub log_silences: bool,
     pub alerts_gc_interval: Duration,
-    /// 0: no limit.
+    /// The maximum number of alerts with the same name. 0 means no limit.
     pub per_alertname_limit: usize,
-    /// In bytes; 0: no limit. `None`: a share of what is available.
+    /// The memory budget for alerts in bytes. 0 means no limit, and `None` a share of the available memory.
     pub alerts_memory_max: Option<u64>,
     pub dispatch_maintenance_interval: Duration,
     pub dispatch_start_delay: Duration,
     pub decisions_bytes_max: u64,
     pub decisions_age_max: Duration,
     pub web: WebOptions,
-    /// `None` if `--cluster.listen-address` is empty. All other cluster flags have no effect then.
+    /// The cluster settings. `None` if `--cluster.listen-address` is empty or `--shadow.of` is given, and the node then
+    /// joins no cluster.
     pub cluster: Option<ClusterOptions>,
-    /// `--cluster.peer` is given, although `--cluster.listen-address` is empty.
+    /// Whether `--cluster.peer` is given but ignored, because `--cluster.listen-address` is empty.
     pub ignores_peers: bool,
     pub shadow: Option<ShadowOptions>,
     pub features: Features,
@@ -94,14 +95,15 @@ pub struct WebOptions {
     pub config_file: Option<PathBuf>,
     pub external_url: Option<String>,
     pub route_prefix: Option<String>,
-    /// Origins whose pages may use the API.
+    /// The pattern for the origins that may use the API from a browser (CORS). `None` allows no other origin.
     pub cors_origin: Option<Anchored>,
     pub access: AccessOptions,
-    /// 0: the number of CPUs, at least 8.
+    /// The maximum number of concurrent GET requests. 0 means the number of CPUs, but at least 8.
     pub get_concurrency: usize,
-    /// 0: no limit. `None`: it follows from the memory for alerts.
+    /// The maximum size of a request body in bytes. 0 means no limit, and with `None` it is derived from the memory
+    /// budget for alerts.
     pub body_bytes_max: Option<u64>,
-    /// Zero: no limit.
+    /// The time limit for one request. Zero means no limit.
     pub timeout: Duration,
 }
 
@@ -127,7 +129,7 @@ pub struct ClusterOptions {
     pub label: String,
 }
 
-/// The features that are suggested for an unknown one.
+/// The feature names that may be suggested when `--enable-feature` has an unknown one.
 const FEATURES: [&str; 7] = [
     "alert-names-in-metrics",
     "receiver-name-in-metrics",
@@ -138,7 +140,7 @@ const FEATURES: [&str; 7] = [
     "event-recorder",
 ];
 
-/// `--enable-feature`.
+/// The features that `--enable-feature` turns on.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Features {
     pub alert_names_in_metrics: bool,
@@ -148,12 +150,12 @@ pub struct Features {
     pub utf8_strict_mode: bool,
     pub auto_gomemlimit: bool,
     pub event_recorder: bool,
-    /// Names as given, for the log.
+    /// The names of the enabled features as they were given, for the log.
     pub enabled: Vec<String>,
 }
 
 impl Features {
-    /// The syntax of matchers.
+    /// Returns the matcher grammar that these features select.
     #[must_use]
     pub fn parse_mode(&self) -> ParseMode {
         if self.classic_mode {
@@ -165,7 +167,8 @@ impl Features {
         }
     }
 
-    /// The reason, if this feature is only accepted so that Alertmanager's command line keeps working.
+    /// Returns why the feature `name` has no effect, if it is accepted only to keep Alertmanager's command line
+    /// working. `None` for all other names.
     #[must_use]
     pub fn why_without_effect(name: &str) -> Option<&'static str> {
         match name {
@@ -176,10 +179,10 @@ impl Features {
         }
     }
 
-    /// Reads a list separated by commas.
+    /// Parses the comma-separated `list` of `--enable-feature`.
     ///
     /// # Errors
-    /// An unknown name, or both matcher modes.
+    /// A name is unknown, or both `classic-mode` and `utf8-strict-mode` are given.
     pub fn parse(list: &str) -> Result<Self, CliError> {
         let mut features = Features::default();
         for name in list.split(',').filter(|name| !name.is_empty()) {
@@ -210,18 +213,18 @@ impl Features {
     }
 }
 
-/// Reads the arguments (without the program's name). `version` is printed for `--version`.
+/// Parses the command-line arguments `args`, without the program's name. `version` is printed for `--version`.
 ///
 /// # Errors
-/// What Alertmanager rejects, with its error text.
+/// The arguments are invalid. Where Alertmanager rejects them too, the text is Alertmanager's.
 pub fn parse(args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
     parse_as("carillon", args, version)
 }
 
-/// As [`parse`], with the name by which the program was called, for its help.
+/// Like [`parse`], but the help uses `program`, the name by which the program was called.
 ///
 /// # Errors
-/// Those of [`parse`].
+/// The arguments are invalid, as for [`parse`].
 pub fn parse_as(program: &str, args: impl IntoIterator<Item = String>, version: &str) -> Result<Command, CliError> {
     let args = expand_files(args)?;
     let is_demo = args.first().is_some_and(|first| first == "demo");
@@ -252,10 +255,10 @@ pub fn parse_as(program: &str, args: impl IntoIterator<Item = String>, version: 
 }
 
 impl Options {
-    /// The options of a command line that runs the server, with arguments separated by white space.
+    /// Parses `line`, a command line whose arguments are separated by whitespace.
     ///
     /// # Errors
-    /// Those of [`parse`], or the line asks for something else.
+    /// The arguments are invalid, or ask to print a text instead of running the server.
     pub fn of_line(line: &str) -> Result<Self, CliError> {
         match parse(line.split_whitespace().map(str::to_owned), "")? {
             Command::Run(options) => Ok(*options),
@@ -307,7 +310,7 @@ fn command() -> clap::Command {
     command
 }
 
-/// A flag as it was given, or its default.
+/// A flag with its effective value, for display. A password in a URL is masked.
 #[derive(Clone, Debug)]
 pub struct ShownFlag {
     pub name: &'static str,
@@ -315,7 +318,8 @@ pub struct ShownFlag {
     pub is_default: bool,
 }
 
-/// The flags for Go's memory limit have no effect, but values that Alertmanager rejects are rejected.
+/// Validates the flags for Go's memory limit. They have no effect, but values that Alertmanager rejects are rejected
+/// here too.
 fn check_memory_limit(values: &Values<'_>, features: &Features) -> Result<(), CliError> {
     let ratio = values.number("auto-gomemlimit.ratio")?;
     let is_enabled = features.auto_gomemlimit || values.bool("auto-gomemlimit");

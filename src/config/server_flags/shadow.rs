@@ -1,4 +1,4 @@
-//! The flags of a shadow.
+//! The flags for shadow mode, in which a node reads a running Alertmanager, sends nothing, and compares notifications.
 
 use std::path::PathBuf;
 
@@ -7,11 +7,11 @@ use crate::go::url::Url;
 
 #[derive(Clone, Debug)]
 pub struct ShadowOptions {
-    /// Without a trailing slash. It may have a password.
+    /// The Alertmanager's URL, without a trailing slash. It may contain a password.
     pub url: String,
     pub shown_url: String,
     pub http_config_file: Option<PathBuf>,
-    /// Alertmanager's `--cluster.label`.
+    /// The `--cluster.label` of the Alertmanager that is shadowed.
     pub label: String,
 }
 

@@ -1,4 +1,4 @@
-//! The hints after a wrong command line. Alertmanager's errors suggest nothing, and many do not name the flag.
+//! Hints for an invalid command line. Alertmanager's errors suggest nothing, and many do not name the flag.
 
 use clap::error::{ContextKind, ErrorKind};
 
@@ -10,10 +10,10 @@ use crate::base::spelling::nearest;
 
 /// The flags that only print a text, and are not in the table.
 const PRINTING: [&str; 2] = ["help", "version"];
-/// A longer list of flags is no suggestion any more.
+/// The maximum number of flags that a hint suggests. With more candidates, there is no hint.
 const SUGGESTIONS_MAX: usize = 2;
 
-/// For `args`, which `clap` has refused.
+/// Returns a hint for the `error` with which `clap` has refused `args`, or `None` if there is nothing to suggest.
 pub(super) fn after(error: &clap::Error, args: &[String]) -> Option<String> {
     let refused = context(error, ContextKind::InvalidArg);
     match error.kind() {
@@ -28,17 +28,18 @@ pub(super) fn after(error: &clap::Error, args: &[String]) -> Option<String> {
     }
 }
 
-/// For a value that `parse_flag_duration` refuses.
+/// Returns the hint for an invalid duration in the flag `name`.
 pub(crate) fn duration(name: &str) -> String {
     format!("`--{name}` takes a duration such as 30s, 1h30m or 5d. The units are ms, s, m, h, d and w.")
 }
 
-/// For an argument after `demo`.
+/// Returns the hint for an argument after `demo`, which takes none.
 pub(super) fn in_demo(program: &str) -> String {
     format!("`{program} demo` takes no flags or arguments; `{program} demo --help` says what it does.")
 }
 
-/// For an argument that was meant as a flag, with any number of dashes and perhaps a value.
+/// Returns a hint for `arg`, an unknown argument that was probably meant as a flag. It may have any number of dashes,
+/// and a value.
 fn flag(arg: &str) -> Option<String> {
     let name = arg.trim_start_matches('-').split(['=', ' ']).next()?;
     if arg.strip_prefix("--").is_some_and(|rest| rest.starts_with(&format!("{name} "))) && is_known(name) {
@@ -65,13 +66,13 @@ fn is_known(name: &str) -> bool {
     FLAGS.iter().any(|flag| flag.name == name)
 }
 
-/// The flags that differ from `name` only before its last dot.
+/// Returns the flags whose part after the last dot is the same as that of `name`.
 fn with_same_end(name: &str) -> Vec<&'static str> {
     let end = name.rsplit('.').next();
     FLAGS.iter().map(|flag| flag.name).filter(|known| known.rsplit('.').next() == end).collect()
 }
 
-/// For an argument without a dash that is no flag's value.
+/// Returns a hint for `word`, an unexpected argument in `args` that has no dash and is not the value of a flag.
 fn word(word: &str, args: &[String]) -> Option<String> {
     if word == "demo" {
         return Some("`demo` takes no flags.".to_owned());
@@ -86,7 +87,7 @@ fn word(word: &str, args: &[String]) -> Option<String> {
     after_switch.or_else(command).or_else(|| flag(word))
 }
 
-/// `None` unless `arg` is a switch.
+/// If `arg` is a boolean flag, returns the hint that it takes no value. `None` otherwise.
 fn switch_with_value(arg: &str) -> Option<String> {
     let typed = arg.strip_prefix("--")?;
     let name = typed.strip_prefix("no-").unwrap_or(typed);

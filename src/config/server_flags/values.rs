@@ -12,10 +12,10 @@ use super::{
 };
 use crate::go::{re2::Anchored, text::parse_flag_duration, url::Url};
 
-/// A smaller size is more likely a forgotten unit than a wish.
+/// The smallest size in bytes, apart from 0, that a size flag accepts. A smaller number probably lacks its unit.
 const BYTES_MIN: u64 = 1 << 20;
 
-/// `64MB`, `64MiB`, `64Mi` (the same, since units are powers of 1024) or a plain number.
+/// Parses a size such as `64MB`, `64MiB`, `64Mi` or a plain number of bytes. All units are powers of 1024.
 fn parse_bytes(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let shift = match text.get(digits.len()..)? {
@@ -89,7 +89,7 @@ impl Values<'_> {
         self.0.get_flag(name)
     }
 
-    /// `None` if the value is empty.
+    /// Compiles the value of the flag `name` as an anchored regular expression. `None` if the value is empty.
     pub fn regex(&self, name: &str) -> Result<Option<Anchored>, CliError> {
         let regex = self.optional(name).map(|pattern| Anchored::new(&pattern)).transpose();
         regex.map_err(|error| CliError::new(format!("invalid value for --{name}: {error}")))
@@ -106,7 +106,7 @@ impl Values<'_> {
         Ok(duration.to_std().unwrap_or_default())
     }
 
-    /// A duration that must not be zero, as in Alertmanager since 0.34.
+    /// Reads the flag `name` as a duration that must be above zero, as in Alertmanager since 0.34.
     pub fn positive(&self, name: &str) -> Result<Duration, CliError> {
         let duration = self.duration(name)?;
         if duration.is_zero() {
@@ -115,7 +115,7 @@ impl Values<'_> {
         Ok(duration)
     }
 
-    /// A number of bytes, with or without a unit: 0, or at least [`BYTES_MIN`].
+    /// Reads the flag `name` as a number of bytes, with or without a unit. It must be 0 or at least [`BYTES_MIN`].
     pub fn bytes(&self, name: &str) -> Result<u64, CliError> {
         let text = self.text(name);
         let bytes = parse_bytes(&text)
@@ -127,7 +127,7 @@ impl Values<'_> {
         Ok(bytes)
     }
 
-    /// `None` if the value is empty.
+    /// Reads the flag `name` as a number of bytes, or returns `None` if its value is empty.
     pub fn optional_bytes(&self, name: &str) -> Result<Option<u64>, CliError> {
         if self.text(name).is_empty() {
             return Ok(None);
@@ -135,7 +135,8 @@ impl Values<'_> {
         self.bytes(name).map(Some)
     }
 
-    /// A count where 0 means "no limit", as does a negative number. A fraction is cut off, as in Alertmanager.
+    /// Reads the flag `name` as a limit, where 0 means no limit. A negative number becomes 0, and a fraction is
+    /// truncated, as in Alertmanager.
     #[allow(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
