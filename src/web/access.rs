@@ -1,6 +1,8 @@
-//! Who a request comes from, and whether they may make it (docs/access.md). Pure.
+//! Authorization: identifies the user of a request, and decides whether that user may make it (docs/access.md). This
+//! module does no I/O.
 //!
-//! Every route states its [`Need`]. Which silences a user may change is decided by [`crate::state::silence::Rights`].
+//! Every route states the permission that it requires as a [`Need`]. [`crate::state::silence::Rights`] decides which
+//! silences a user may change.
 
 use std::net::IpAddr;
 
@@ -11,52 +13,58 @@ use crate::{
     state::silence::{Rights, User},
 };
 
-/// A name is stored with each silence, and logged.
+/// The maximum length of a user name from a proxy. It is limited because the name is logged and stored with each
+/// silence.
 const NAME_BYTES_MAX: usize = 320;
 
-/// Proxies add one of these. A service mesh adds only `X-Forwarded-Proto`, also to the posts of Prometheus.
+/// The headers that mark a request as forwarded by a proxy. `X-Forwarded-Proto` is not among them, because a service
+/// mesh adds it to all requests, including those of Prometheus.
 const FORWARDING_HEADERS: [&str; 5] =
     ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
 
-/// Whether the pages and `doctor` warn that alerts are being turned away. Both times are seconds since 1970.
+/// Returns whether a post of alerts was forbidden in the last 10 minutes, in which case the web UI and `doctor` show a
+/// warning. Both arguments are Unix times in seconds, and a `last_refusal` of 0 means never.
 #[must_use]
 pub fn turns_alerts_away(last_refusal: i64, now: i64) -> bool {
     last_refusal > 0 && now - last_refusal < 10 * 60
 }
 
-/// What a request asks for.
+/// The permission that a request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     Read,
     Silence,
     PostAlerts,
-    /// A reload, or a test notification.
+    /// Reloading the configuration, or sending a test notification.
     Operate,
 }
 
-/// What the web configuration file allows a login.
+/// What a client may do in general. A login gets its role from the web configuration file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     #[default]
     Full,
     ReadOnly,
     SendOnly,
-    /// No login has this role: a trusted proxy has passed the request on without naming its user.
+    /// A trusted proxy forwarded the request without naming a user. Such a request may only read. No login has this
+    /// role.
     Unnamed,
-    /// The same where no rights are configured. It may be Prometheus or a reloader, and only a silence needs an author.
+    /// Replaces `Unnamed` if no `--web.may-silence` rule is configured. The client may be Prometheus or a configuration
+    /// reloader, so it may do everything except change silences, which need an author.
     UnnamedSender,
 }
 
-/// The sender of a request. The default has no name and may do anything.
+/// The identity and role of the client that made a request. The default has no name and may do anything.
 #[derive(Clone, Debug, Default)]
 pub struct Visitor {
-    /// Its `is_author` says that the name comes from a proxy.
+    /// The user's name and rights. `is_author` is set if a trusted proxy supplied the name.
     pub user: User,
     pub role: Role,
 }
 
 impl Visitor {
-    /// `login` is the name whose password was right, and `from` the other end of the connection.
+    /// Identifies the client of a request. `login` is the name that passed basic authentication, if any, and `from` is
+    /// the remote address of the connection.
     ///
     /// # Errors
     /// A trusted proxy has sent a user header that names no single user.
@@ -76,7 +84,7 @@ impl Visitor {
         let role = if is_unnamed && role == Role::Full { unnamed } else { role };
 
         let name = proxied.map(str::to_owned).or(login);
-        // Groups count only together with the name of their user.
+        // The groups header counts only if the proxy has also named the user.
         let naming_proxy = if proxied.is_some() { proxy } else { None };
         let groups = naming_proxy.into_iter().flat_map(|proxy| groups(proxy, headers));
         let names: Vec<&str> = groups.chain(name.as_deref()).collect();
@@ -90,8 +98,10 @@ impl Visitor {
         self.user.name.as_deref()
     }
 
+    /// Checks whether this visitor has the permission `need`.
+    ///
     /// # Errors
-    /// The text says what would be allowed.
+    /// The permission is missing. The error is a message for the client, which says what would be allowed.
     pub fn may(&self, need: Need) -> Result<(), String> {
         let User { name, is_author: is_proxied, rights } = &self.user;
         match (self.role, need) {
@@ -127,7 +137,7 @@ fn user_name<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> Result<Option<
     let header = &proxy.user_header;
     let mut values = headers.get_all(header).iter();
     let Some(value) = values.next() else { return Ok(None) };
-    // A proxy that adds its header to the client's own must not let the client choose.
+    // A proxy may append its header to one that the client sent. The client must not get to choose the name.
     if values.next().is_some() {
         return Err(format!("The header {header} is repeated."));
     }
@@ -145,8 +155,8 @@ fn groups<'h>(proxy: &TrustedProxy, headers: &'h HeaderMap) -> impl Iterator<Ite
     lists.flat_map(split_groups)
 }
 
-/// Proxies join groups by commas, and do not quote the commas inside a name. A part of a name must not pass for a
-/// group.
+/// Splits a proxy's comma-separated list of groups into names. Proxies do not quote the commas inside a name, so
+/// heuristics keep a name such as `CN=dba,DC=org` whole. Otherwise a part of it could pass for another group.
 fn split_groups(list: &str) -> Vec<&str> {
     let parts: Vec<&str> = list.split(',').collect();
     // A proxy that puts a space after its commas does so after each.

@@ -1,5 +1,5 @@
-//! What is served over HTTP: [`server`] has the sockets, TLS, logins and limits, and passes requests on to [`api`] (API
-//! v2) and [`ui`] (the pages). [`access`] decides who may do what.
+//! Everything that is served over HTTP. [`server`] handles sockets, TLS, logins and limits, and passes requests on to
+//! [`api`] (API v2) and [`ui`] (the pages). [`access`] decides who may do what.
 
 pub mod access;
 pub mod api;

@@ -17,10 +17,10 @@ use crate::{
     state::silence::{SilenceId, Silences},
 };
 
-/// Alerts that a request examines before it yields to other tasks.
+/// The number of alerts that a request examines before it yields to other tasks.
 const BETWEEN_YIELDS: usize = 8_192;
 
-/// The alert and the silences that mute an alert.
+/// What suppresses an alert: the inhibiting alert, if any, and the matching silences.
 #[derive(Debug, Default)]
 pub(super) struct Muted {
     pub inhibited_by: Option<Fingerprint>,
@@ -28,7 +28,8 @@ pub(super) struct Muted {
 }
 
 impl Muted {
-    /// Computed for `now`, because the state at the last flush may be out of date.
+    /// Finds what inhibits and silences `entry` at `now`. The result of the last flush is not used, because it may be
+    /// out of date.
     pub fn of(entry: &Entry, silences: &Silences, inhibitor: &Inhibitor, now: Time) -> Self {
         Muted {
             inhibited_by: inhibitor.inhibited_by(entry.labels(), now).map(|(source, _)| source),
@@ -36,7 +37,7 @@ impl Muted {
         }
     }
 
-    /// Whether the filter selects alerts in this state.
+    /// Returns whether the `active`, `silenced` and `inhibited` flags of `filter` select an alert in this state.
     pub fn is_wanted(&self, filter: &AlertFilter) -> bool {
         let silenced = !self.silenced_by.is_empty();
         let inhibited = self.inhibited_by.is_some();
@@ -91,7 +92,7 @@ pub(super) async fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, 
     }))
 }
 
-/// Prefetches into the CPU's cache what a list shows of these alerts.
+/// Prefetches into the CPU cache the data of `entries` that a list response needs.
 pub(super) fn prefetch_listed<'a>(silences: &Silences, entries: impl Iterator<Item = &'a Entry> + Clone) {
     prefetch(entries.clone());
     prefetch_labels(entries.clone());
@@ -99,7 +100,8 @@ pub(super) fn prefetch_listed<'a>(silences: &Silences, entries: impl Iterator<It
     silences.prefetch(entries.map(Entry::fingerprint));
 }
 
-/// Whether the alert's labels and receivers fit. Labels never change, so this takes no lock.
+/// Returns whether the alert's labels pass `filter` and its receivers pass `wanted`. This does not lock the alert,
+/// because its labels never change.
 fn may_be_listed(
     dispatcher: &Dispatcher,
     fingerprint: Fingerprint,
@@ -114,12 +116,14 @@ fn may_be_listed(
         })
 }
 
-/// Alerts that have ended are not listed. At the exact time of its end an alert still is.
+/// Returns whether `alert` ended before `now`, in which case it is not listed. At the exact time of its end it still
+/// is.
 pub(super) fn has_ended(alert: &Alert, now: Time) -> bool {
     alert.ends_at.is_some_and(|end| end < now)
 }
 
-/// Writes an alert as in all lists; `muted_by` are the names of time intervals.
+/// Writes an alert as a JSON object, in the form that all lists use. `muted_by` has the names of the time intervals
+/// that mute it.
 pub(super) fn push_alert<'a>(
     out: &mut Vec<u8>,
     entry: &Entry,
@@ -178,7 +182,7 @@ fn push_status(out: &mut Vec<u8>, muted: &Muted, muted_by: &[Arc<str>]) {
     out.extend_from_slice(b",\"state\":\"suppressed\"}");
 }
 
-/// Writes 16 hexadecimal digits.
+/// Writes `fingerprint` as 16 hexadecimal digits.
 fn push_fingerprint(out: &mut Vec<u8>, fingerprint: Fingerprint) {
     out.extend_from_slice(&fingerprint.digits());
 }

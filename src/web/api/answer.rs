@@ -12,13 +12,13 @@ use tokio::sync::mpsc;
 
 use super::json;
 
-/// The response type of all handlers of the server.
+/// The HTTP response that every handler of the server returns.
 pub type Answer = Response<Body>;
 
 /// The body of a response: complete, generated while it is sent, or a stream of events.
 pub struct Body {
     content: Content,
-    /// Dropped after the last byte, such as a permit for a GET request.
+    /// Guards that are dropped after the last byte has been sent, such as the concurrency permit of a GET request.
     held: Vec<Box<dyn Send + Sync>>,
 }
 
@@ -38,13 +38,13 @@ impl Body {
         Body { content: Content::Whole(bytes.into()), held: Vec::new() }
     }
 
-    /// A body of unknown length. The next chunk is generated when the last one has been sent, so a slow client costs no
-    /// memory beyond one chunk and the iterator.
+    /// Creates a body of unknown length from `chunks`. The next chunk is generated only when the previous one has been
+    /// sent, so a slow client costs no memory beyond one chunk and the iterator.
     pub fn chunks(chunks: impl Iterator<Item = Bytes> + Send + Sync + 'static) -> Self {
         Body { content: Content::Chunks(Box::new(chunks)), held: Vec::new() }
     }
 
-    /// A stream that ends when the client disconnects or the sender is dropped.
+    /// Creates a body that streams `events` until the client disconnects or the channel is closed.
     pub fn events(events: mpsc::Receiver<Bytes>) -> Self {
         Body { content: Content::Events(events), held: Vec::new() }
     }
@@ -54,7 +54,7 @@ impl Body {
         self.held.push(Box::new(guard));
     }
 
-    /// The length in bytes; `None` if the body is not complete yet.
+    /// Returns the length in bytes, or `None` if the body is streamed.
     #[must_use]
     pub fn known_len(&self) -> Option<usize> {
         match &self.content {
@@ -63,8 +63,8 @@ impl Body {
         }
     }
 
-    /// Whether the body is generated while it is sent. That time counts as part of the request; a stream of events does
-    /// not.
+    /// Returns whether the body is generated in chunks while it is sent. Sending such a body counts as part of the
+    /// request, unlike sending a stream of events.
     #[must_use]
     pub fn is_generated(&self) -> bool {
         matches!(self.content, Content::Chunks(_))
@@ -100,19 +100,19 @@ impl HttpBody for Body {
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// 200 without a body.
+/// Returns a 200 response without a body.
 pub(super) fn ok() -> Answer {
     Response::new(Body::empty())
 }
 
-/// A status without a body.
+/// Returns a response with `status` and no body.
 pub(super) fn empty(status: StatusCode) -> Answer {
     let mut answer = ok();
     *answer.status_mut() = status;
     answer
 }
 
-/// A response with a body of JSON.
+/// Returns a response with `status`, `body` and the content type JSON.
 pub(super) fn json_body(status: StatusCode, body: Body) -> Answer {
     let mut answer = Response::new(body);
     *answer.status_mut() = status;
@@ -120,7 +120,7 @@ pub(super) fn json_body(status: StatusCode, body: Body) -> Answer {
     answer
 }
 
-/// An error of a handler: a JSON string and a newline.
+/// Returns an error response in the form of Alertmanager's handlers: `message` as a JSON string, and a newline.
 pub(super) fn refused(status: StatusCode, message: &str) -> Answer {
     let mut text = Vec::with_capacity(message.len() + 3);
     json::push_string(&mut text, message);
@@ -128,8 +128,8 @@ pub(super) fn refused(status: StatusCode, message: &str) -> Answer {
     json_body(status, Body::whole(text))
 }
 
-/// An error of the framework that Alertmanager uses (go-openapi): `{"code":…,"message":…}`. The status is the code,
-/// except that codes from 600 on (schema validation) have status 422.
+/// An error in the form of go-openapi, the framework that Alertmanager uses: `{"code":…,"message":…}`. The HTTP status
+/// equals `code`, except that codes from 600 on (schema validation) have status 422.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Fault {
     pub code: u16,
@@ -141,7 +141,7 @@ impl Fault {
         Fault { code, message: message.into() }
     }
 
-    /// 602: a required key is missing.
+    /// Returns error 602, which says that the required key `what` is missing from `location`.
     pub fn required(what: &str, place: &str) -> Self {
         Fault::new(602, format!("{what} in {place} is required"))
     }

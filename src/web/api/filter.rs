@@ -18,7 +18,7 @@ use crate::{
     pipeline::dispatch::Selection,
 };
 
-/// Selects alerts.
+/// The query parameters that select alerts: label matchers, receivers and states.
 pub(super) struct AlertFilter {
     matchers: Vec<Matcher>,
     receivers: ReceiverFilter,
@@ -42,12 +42,13 @@ impl AlertFilter {
         self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
 
-    /// Whether the filter depends on labels.
+    /// Returns whether the filter has any label matchers.
     pub fn has_matchers(&self) -> bool {
         !self.matchers.is_empty()
     }
 
-    /// Selects among alerts that have the labels `common`. Matchers for these are evaluated only once.
+    /// Narrows the filter to alerts that all have the labels `common`, such as those of one group. Matchers on these
+    /// labels are evaluated once here, not for each alert.
     pub fn among<'a>(&'a self, common: &Labels) -> Selection<impl Fn(&Labels) -> bool + use<'a>> {
         let mut open = Vec::new();
         for matcher in &self.matchers {
@@ -64,7 +65,7 @@ impl AlertFilter {
         Selection::By(move |labels: &Labels| open.iter().all(|matcher| matcher.matches(labels)))
     }
 
-    /// The filter for receivers; `None` if any will do.
+    /// Returns the filter for receivers, or `None` if the query does not restrict them.
     pub fn receivers(&self) -> Option<&ReceiverFilter> {
         (!self.receivers.is_empty()).then_some(&self.receivers)
     }
@@ -78,14 +79,14 @@ pub(super) struct ReceiverFilter {
 }
 
 impl ReceiverFilter {
-    /// Reads `receiver` and `receiver_matchers`.
+    /// Parses the query parameters `receiver` and `receiver_matchers`.
     pub fn parse(query: &Query<'_>, mode: ParseMode) -> Result<Self, BadParameter> {
         let name = query.last("receiver").map(Anchored::new).transpose();
         let name = name.map_err(|error| BadParameter(format!("failed to parse receiver param: {error}")))?;
         Ok(ReceiverFilter { name, ..Self::parse_matchers(query, mode)? })
     }
 
-    /// Reads `receiver_matchers` only.
+    /// Parses only the query parameter `receiver_matchers`.
     pub fn parse_matchers(query: &Query<'_>, mode: ParseMode) -> Result<Self, BadParameter> {
         let matchers = matchers(query, "receiver_matchers", mode);
         let matchers =
@@ -105,7 +106,7 @@ impl ReceiverFilter {
         self.matchers.iter().all(|matcher| matcher.matches(labels))
     }
 
-    /// Evaluates the filter for `all` receivers.
+    /// Returns which of the receivers in `all` pass the filter.
     pub fn select(&self, all: &[Arc<Receiver>]) -> WantedReceivers {
         let names =
             |fits: &dyn Fn(&Receiver) -> bool| all.iter().filter(|r| fits(r)).map(|r| Arc::clone(&r.name)).collect();
@@ -116,27 +117,28 @@ impl ReceiverFilter {
     }
 }
 
-/// The names of the receivers that fit. They are few, so lists are fast enough.
+/// The names of the receivers that pass a [`ReceiverFilter`]. There are few receivers, so lists are fast enough.
 pub(super) struct WantedReceivers {
     by_name: Vec<Arc<str>>,
     by_labels: Vec<Arc<str>>,
 }
 
 impl WantedReceivers {
-    /// Whether an alert with these receivers fits. One of them must fit by name and one by labels, but not the same
-    /// one, as in Alertmanager.
+    /// Returns whether an alert that goes to `receivers` passes the filter. One receiver must match by name and one by
+    /// labels. As in Alertmanager, they need not be the same.
     pub fn any_of<'a>(&self, receivers: impl Iterator<Item = &'a str> + Clone) -> bool {
         let any = |wanted: &[Arc<str>]| receivers.clone().any(|name| wanted.iter().any(|w| **w == *name));
         any(&self.by_name) && any(&self.by_labels)
     }
 
-    /// Whether this receiver fits by name and by labels.
+    /// Returns whether `receiver` passes the filter both by name and by labels.
     pub fn has(&self, receiver: &str) -> bool {
         self.any_of(std::iter::once(receiver))
     }
 }
 
-/// The matchers in the parameters called `name`, or the error of the first invalid one.
+/// Parses the matchers in all query parameters called `name`. Fails at the first invalid matcher, or if the regular
+/// expressions together are too large.
 pub(super) fn matchers(query: &Query<'_>, name: &str, mode: ParseMode) -> Result<Vec<Matcher>, String> {
     let mut all = Vec::new();
     for text in query.all(name) {
@@ -153,13 +155,13 @@ pub(super) fn matchers(query: &Query<'_>, name: &str, mode: ParseMode) -> Result
     Ok(all)
 }
 
-/// An invalid parameter; the text is the response.
+/// An invalid query parameter, with the message for the client.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct BadParameter(pub String);
 
 impl BadParameter {
-    /// 400 with the bare text.
+    /// Returns a 400 response with the message as a JSON string.
     pub fn answer(&self) -> Answer {
         refused(StatusCode::BAD_REQUEST, &self.0)
     }

@@ -47,9 +47,9 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     Ok(stream(writer, Writer::step))
 }
 
-/// The receivers shown with each alert: those of all groups that contain it, sorted.
+/// The receivers to show with each alert: the sorted receivers of all listed groups that contain the alert.
 enum Receivers {
-    /// No alert is in several groups.
+    /// No alert is in several groups, so each alert shows the receiver of its own group.
     OwnGroup,
     ByAlert(FingerprintMap<Vec<Arc<str>>>),
 }
@@ -77,7 +77,7 @@ impl Receivers {
     }
 }
 
-/// Writes the groups, one alert per step.
+/// Writes the JSON of the groups incrementally, one alert per step.
 struct Writer {
     silences: Arc<Silences>,
     inhibitor: Arc<Inhibitor>,
@@ -89,7 +89,7 @@ struct Writer {
     wrote_group: bool,
 }
 
-/// The group being written.
+/// The group that is being written, with its remaining alerts.
 struct Open {
     view: GroupView,
     entries: Lookahead<(Fingerprint, Arc<Entry>)>,
@@ -97,7 +97,7 @@ struct Open {
 }
 
 impl Writer {
-    /// Whether there is more to write.
+    /// Starts the next group, writes its next alert, or closes it. Returns `false` when all groups have been written.
     fn step(&mut self, out: &mut Vec<u8>) -> bool {
         let Some(mut open) = self.open.take() else {
             let firsts = |few: &[GroupView]| {
@@ -109,7 +109,7 @@ impl Writer {
             return true;
         };
 
-        // The first alert is not prefetched here, because it was together with its group.
+        // The first alert is skipped here, because it was prefetched together with its group.
         let rest =
             |few: &[(_, Arc<Entry>)]| prefetch_listed(&self.silences, few.iter().skip(1).map(|(_, entry)| &**entry));
         match open.entries.next(rest) {
@@ -149,8 +149,8 @@ impl Writer {
     }
 }
 
-/// Writes the rest of a group after its alerts. As in Alertmanager, strings are escaped for HTML in alerts but not
-/// here.
+/// Writes the fields of a group that follow its alerts, unless no alert was written. As in Alertmanager, strings are
+/// escaped for HTML in alerts but not in these fields.
 fn close(out: &mut Vec<u8>, open: &Open, now: Time) {
     if !open.wrote_alert {
         return;

@@ -28,14 +28,14 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// Counters for each request, looked up once.
+/// The counters and timestamps that each post updates. The metric series are looked up once, at start.
 struct Counters {
     firing: IntCounter,
     resolved: IntCounter,
     invalid: IntCounter,
-    /// When alerts were last posted, in milliseconds since 1970; 0: never.
+    /// When alerts were last posted, as Unix time in milliseconds. 0 if none were.
     last_received_ms: AtomicI64,
-    /// The minute (since 1970) in which a warning was last logged.
+    /// The minute in which a warning was last logged, counted from the Unix epoch.
     last_warning_minute: AtomicI64,
 }
 
@@ -44,7 +44,7 @@ fn log_invalid(why: &str) {
 }
 
 impl Counters {
-    /// Logs at most once a minute, because senders repeat their mistakes.
+    /// Logs `warning`, but at most once a minute, because senders repeat their mistakes.
     fn warn(&self, warning: &str, now: Time) {
         if is_new_minute(&self.last_warning_minute, now) {
             tracing::warn!(component = "api", "{warning}");
@@ -53,7 +53,7 @@ impl Counters {
 
     fn new(metrics: &Metrics) -> Self {
         let received = |status| metrics.alerts_received_total.with_label_values(&[status, "v2"]);
-        // This series exists from the start.
+        // Creates the series, so that it is exported from the start.
         metrics.alerts_subscriber_channel_writes_total.with_label_values(&["inhibitor"]);
 
         Counters {
@@ -66,13 +66,13 @@ impl Counters {
     }
 }
 
-/// The invalid alerts of one request that its answer names.
+/// The maximum number of invalid alerts that one response reports.
 const ERRORS_MAX: usize = 1000;
 
 const NOT_STORED: HeaderValue =
     HeaderValue::from_static("199 - \"alerts are held in memory only: the disk cannot be written\"");
 
-/// Validates posted alerts and passes them to the intake.
+/// The handler of `POST /alerts`. It validates the alerts and passes them to the pipeline's [`Intake`].
 pub(super) struct Ingest {
     clock: Clock,
     mode: ParseMode,
@@ -120,7 +120,7 @@ impl Ingest {
             return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(no_room)));
         }
         if let Some(fault) = bad_link {
-            // The alerts were accepted without the invalid links.
+            // The alerts were accepted, but without their invalid `generatorURL`.
             log_invalid(&fault.message);
             return Err(fault);
         }
@@ -133,7 +133,8 @@ impl Ingest {
         Ok(self.accepted(warning, now))
     }
 
-    /// The response to valid alerts, with the warnings that their sender should see.
+    /// Returns the 200 response to valid alerts, with a `Warning` header for `warning` and one if the disk cannot be
+    /// written.
     fn accepted(&self, warning: Option<String>, now: Time) -> Answer {
         let mut answer = answer::ok();
         if let Some(warning) = warning {
@@ -150,7 +151,8 @@ impl Ingest {
         answer
     }
 
-    /// See [`super::Api::take_unknown_alerts`].
+    /// Imports the alerts in `list` that this node lacks, and returns their number. See
+    /// [`super::Api::take_unknown_alerts`].
     pub fn take_unknown(&self, list: &str, read_at: Time) -> usize {
         let mut count = 0;
         let is_new = |posted: &Posted<'_>| {
@@ -170,7 +172,7 @@ impl Ingest {
         count
     }
 
-    /// When alerts were last posted to this node since its start.
+    /// Returns when alerts were last posted to this node, or `None` if none were since its start.
     pub fn last_received_at(&self) -> Option<Time> {
         let at = self.counters.last_received_ms.load(Ordering::Relaxed);
         if at == 0 { None } else { Time::from_timestamp_millis(at) }

@@ -47,12 +47,12 @@ pub(super) fn push_array<T>(
     out.push(b']');
 }
 
-/// Writes a time in UTC with milliseconds, not rounded.
+/// Writes `time` as a JSON string in UTC, truncated to milliseconds.
 pub(super) fn push_time(out: &mut Vec<u8>, time: Time) {
     out.extend_from_slice(&quoted_time(time));
 }
 
-/// What [`push_time`] writes.
+/// Formats `time` as a quoted JSON string in UTC, truncated to milliseconds.
 #[inline]
 pub(super) fn quoted_time(time: Time) -> [u8; 26] {
     // `DateTime` would apply its time zone again for each field.

@@ -1,14 +1,15 @@
-//! Responses that are lists. Long ones are generated piece by piece while they are sent.
+//! Responses that are JSON arrays. Long ones are generated chunk by chunk while they are sent.
 
 use bytes::Bytes;
 use http::StatusCode;
 
 use super::answer::{Answer, Body, json_body};
 
-/// The size of a piece. Lists up to this size are sent whole, with a `Content-Length`.
+/// The size at which a chunk is sent. Shorter lists are sent whole, with a `Content-Length`.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// An array whose content `step` writes into a buffer, until it returns false.
+/// An iterator over the chunks of a JSON array. `step` writes the array's content into a buffer until it returns
+/// `false`.
 struct Pieces<W, S> {
     writer: W,
     step: S,
@@ -47,8 +48,8 @@ where
     }
 }
 
-/// 200 with an array. `step` is called with `writer` until it returns false, and writes the items with the commas
-/// between them.
+/// Returns a 200 response with a JSON array. `step` is called with `writer` until it returns `false`, and must write
+/// the items and the commas between them.
 pub(super) fn stream<W, S>(writer: W, step: S) -> Answer
 where
     W: Send + Sync + 'static,
@@ -63,7 +64,7 @@ where
     json_body(StatusCode::OK, body)
 }
 
-/// 200 with an array. `write` writes an item and returns whether to keep it.
+/// Returns a 200 response with a JSON array of `items`. `write` writes one item, and returns `false` to leave it out.
 pub(super) fn list<I, W>(items: I, mut write: W) -> Answer
 where
     I: Iterator + Send + Sync + 'static,
@@ -91,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    /// The pieces of a list of numbers.
+    /// Returns the body chunks of a list of those numbers below `count` that `keep` accepts.
     async fn pieces(count: usize, keep: fn(usize) -> bool) -> Vec<Bytes> {
         let answer = list(0..count, move |out, item| {
             out.extend_from_slice(format!("\"{item:0>100}\"").as_bytes());

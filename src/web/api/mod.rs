@@ -1,13 +1,13 @@
 //! Alertmanager's HTTP API, version 2, and Carillon's additions below `/carillon` (tests/alertmanager/api.md).
 //!
-//! Turns a request whose path is below `/api/v2` into an [`Answer`]. Handlers reach the other modules through
-//! [`Handles`]. Sockets, TLS, authentication, the route prefix and limits of requests are the business of `web`. The
-//! JSON of Alertmanager's routes is read and written by hand, because requests may contain hundreds of thousands of
-//! alerts. Carillon's own routes derive `Serialize`.
+//! This module turns a request whose path is below `/api/v2` into a response, an [`Answer`]. Handlers reach the other
+//! modules through [`Handles`]. Sockets, TLS, authentication, the route prefix and request limits belong to
+//! `web::server`. The JSON of Alertmanager's routes is read and written by hand, because requests may contain hundreds
+//! of thousands of alerts. Carillon's own routes derive `Serialize`.
 //!
 //! After a 200, a silence is on disk; if it cannot be written, the response is a 500. Alerts are accepted in memory and
-//! written in the background, because they are notified with or without a disk and senders repeat them. While the disk
-//! cannot be written, the response to posted alerts has a `Warning` header.
+//! written in the background, because notifications do not depend on the disk and Prometheus resends alerts. While the
+//! disk cannot be written, the response to posted alerts has a `Warning` header.
 
 mod alerts;
 mod answer;
@@ -70,7 +70,7 @@ pub use receiver_test::{
 };
 pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
 
-/// The modules that handlers use.
+/// The parts of the node that the API's handlers use.
 #[derive(Clone)]
 pub struct Handles {
     pub clock: Clock,
@@ -78,24 +78,24 @@ pub struct Handles {
     pub build: BuildInfo,
     pub mode: ParseMode,
     pub metrics: Arc<Metrics>,
-    /// Replaced by a reload.
+    /// The current configuration, which a reload replaces.
     pub config: Arc<ArcSwap<Loaded>>,
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub dispatcher: Dispatcher,
     pub intake: Intake,
-    /// `--web.max-request-size`.
+    /// The maximum size of a request body, from `--web.max-request-size`.
     pub body_bytes_max: usize,
     pub decisions: Reader,
-    /// With `--shadow.of`.
+    /// The record that compares this node with the Alertmanager named by `--shadow.of`. `None` without that flag.
     pub shadow: Option<Arc<ShadowLog>>,
     pub events: Events,
     pub tracer: Tracer,
-    /// Called for each `GET /status`.
+    /// Returns the current state of the cluster. Called for each `GET /status`.
     pub cluster: Arc<dyn Fn() -> ClusterStatus + Send + Sync>,
 }
 
-/// Routes requests to the handlers, one file for each resource.
+/// The API v2. It routes each request to its handler, and each resource has its handlers in a file of its own.
 pub struct Api {
     handles: Handles,
     budget: BodyBudget,
@@ -113,7 +113,7 @@ impl std::ops::Deref for Api {
     }
 }
 
-/// A known path.
+/// A path that the API serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Endpoint<'p> {
     Status,
@@ -124,14 +124,15 @@ enum Endpoint<'p> {
     Decisions,
     Report,
     Reachability,
-    /// With the receiver's name, still escaped.
+    /// `/carillon/receivers/{name}/test`, with the receiver's name still percent-encoded.
     ReceiverTest(&'p str),
-    /// With the silence's id, still escaped.
+    /// `/silence/{silenceID}`, with the id still percent-encoded.
     Silence(&'p str),
 }
 
 impl<'p> Endpoint<'p> {
-    /// `path` is the part after `/api/v2`, still escaped. One trailing slash is ignored.
+    /// Returns the endpoint of `path`, or `None` for an unknown path. `path` is the part after `/api/v2`, still
+    /// percent-encoded. One trailing slash is ignored.
     fn of(path: &'p str) -> Option<Self> {
         match path.strip_suffix('/').unwrap_or(path) {
             "/status" => Some(Endpoint::Status),
@@ -154,7 +155,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// The label `handler` of the request metrics.
+    /// Returns the value of the `handler` label in the request metrics.
     fn label(self) -> &'static str {
         match self {
             Endpoint::Status => "/api/v2/status",
@@ -170,7 +171,7 @@ impl<'p> Endpoint<'p> {
         }
     }
 
-    /// The name of the request's span, as in Alertmanager.
+    /// Returns the name of the request's tracing span, as in Alertmanager.
     fn handler(self, method: &Method) -> &'static str {
         match (self, method) {
             (Endpoint::Status, _) => "api.getStatusHandler",
@@ -199,7 +200,8 @@ impl<'p> Endpoint<'p> {
     }
 }
 
-/// What a request asks for; `None` if there is no such path.
+/// Returns the permission that a request requires. `None` if `path` is unknown, or if it is read-only and `method`
+/// would change something.
 #[must_use]
 pub fn need(method: &Method, path: &str) -> Option<Need> {
     Some(match Endpoint::of(path)? {
@@ -218,13 +220,14 @@ pub fn need(method: &Method, path: &str) -> Option<Need> {
     })
 }
 
-/// The response to a request that its user may not make.
+/// Returns a 403 response with `text` as a JSON string.
 #[must_use]
 pub fn forbidden(text: &str) -> Answer {
     answer::refused(http::StatusCode::FORBIDDEN, text)
 }
 
-/// The label `handler` of the request metrics. Unknown paths share one, so that clients cannot create series.
+/// Returns the value of the `handler` label in the request metrics for `path`. Unknown paths share one value, so that
+/// clients cannot create series.
 #[must_use]
 pub fn handler_label(path: &str) -> &'static str {
     Endpoint::of(path).map_or("/api/v2/{unknown}", Endpoint::label)
@@ -250,17 +253,19 @@ impl Api {
         let _ = self.receiver_tests.set(tests);
     }
 
-    /// How to test a receiver; `None` if tests need a login and the caller has none.
+    /// Returns the function that sends a test notification. `None` if receiver tests are not enabled, or if they need a
+    /// login and `is_authenticated` is false.
     pub fn receiver_tester(&self, is_authenticated: bool) -> Option<&TestReceiver> {
         self.receiver_tests.get().filter(|tests| tests.open || is_authenticated).map(|tests| &tests.run)
     }
 
-    /// Sets how the nodes are asked for their reports. Later calls have no effect.
+    /// Sets the function that collects the nodes' reachability reports. Later calls have no effect.
     pub fn set_reachability_source(&self, source: ReachabilitySource) {
         let _ = self.reachability.set(source);
     }
 
-    /// The reports of all nodes that answer within a second. Empty without a cluster.
+    /// Asks each node which peers it can reach, and returns the reports that arrive within a second. Empty without a
+    /// cluster.
     pub async fn reachability_reports(&self) -> Vec<ReachabilityReport> {
         match self.reachability.get() {
             Some(ask) => ask().await,
@@ -268,13 +273,13 @@ impl Api {
         }
     }
 
-    /// When alerts were last posted to this node since its start.
+    /// Returns when alerts were last posted to this node, or `None` if none were since its start.
     pub fn last_received_at(&self) -> Option<Time> {
         self.ingest.last_received_at()
     }
 
-    /// Takes the alerts of another server's list that this node does not know, as if they had been posted at `read_at`.
-    /// Returns their number.
+    /// Imports the alerts in `list`, another server's response to `GET /alerts`, as if they had been posted at
+    /// `read_at`. Alerts that this node already has are skipped. Returns the number of imported alerts.
     pub fn take_unknown_alerts(&self, list: &str, read_at: Time) -> usize {
         self.ingest.take_unknown(list, read_at)
     }
@@ -349,7 +354,7 @@ impl Api {
     }
 }
 
-/// Reads the id in the path of a silence, a UUID with or without hyphens, and returns it in the usual form.
+/// Parses the silence id from a path, a UUID with or without hyphens, and returns it in lower case with hyphens.
 fn silence_id(escaped: &str) -> Result<String, Fault> {
     let id = percent_decode_str(escaped).decode_utf8_lossy();
     let is_braced_or_urn = id.starts_with(['{', 'u']);
@@ -370,8 +375,8 @@ fn not_allowed(method: &Method, allowed: &[Method]) -> Answer {
     answer
 }
 
-/// The body as text. Invalid UTF-8 is replaced by U+FFFD, as in Go.
+/// Returns `body` as text. Invalid UTF-8 is replaced by U+FFFD, as in Go.
 fn body_text(body: &ReadBody) -> std::borrow::Cow<'_, str> {
-    // The check alone is several times as fast as `from_utf8_lossy`.
+    // `from_utf8` is tried first, because it is several times as fast as `from_utf8_lossy`.
     std::str::from_utf8(&body.bytes).map_or_else(|_| String::from_utf8_lossy(&body.bytes), Into::into)
 }

@@ -17,18 +17,18 @@ impl<'a> Query<'a> {
         Query(decoded.collect())
     }
 
-    /// All values of `name` in their order.
+    /// Returns all values of the parameter `name`, in order.
     pub fn all<'q>(&'q self, name: &'q str) -> impl Iterator<Item = &'q str> {
         self.0.iter().filter(move |(n, _)| n == name).map(|(_, value)| value.as_ref())
     }
 
-    /// The last value of `name`; `None` if it is empty.
+    /// Returns the last value of the parameter `name`, or `None` if the parameter is missing or that value is empty.
     pub fn last(&self, name: &str) -> Option<&str> {
         self.0.iter().rev().find(|(n, _)| n == name).map(|(_, value)| value.as_ref()).filter(|value| !value.is_empty())
     }
 
-    /// A boolean as go-openapi reads it: one of several words for true, any other value is false, and a missing one is
-    /// `default`.
+    /// Reads the parameter `name` as a boolean, as go-openapi does: one of several words means true, and any other
+    /// value false. Returns `default` if the parameter is missing or empty.
     pub fn flag(&self, name: &str, default: bool) -> bool {
         const TRUE: [&str; 10] = ["true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled"];
         self.last(name).map_or(default, |value| TRUE.iter().any(|word| value.eq_ignore_ascii_case(word)))

@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use super::{answer::Answer, serialized};
 
-/// One node's report about the others.
+/// One node's report on which of its peers it can reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReachabilityReport {
     pub node: String,
-    /// The other nodes. `None`: this node did not answer.
+    /// The peers as `node` sees them. `None` if `node` did not answer.
     pub sees: Option<Vec<SeenPeer>>,
-    /// Of its configuration, if it said. For the web interface only.
+    /// The hash of the node's configuration, or `None` if it sent none. Only the web UI shows it.
     pub config_hash: Option<u64>,
 }
 
@@ -21,17 +21,17 @@ pub struct ReachabilityReport {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeenPeer {
     pub name: String,
-    /// As in [`super::MemberStatus`].
+    /// The peer's membership state: `alive`, `suspect` or `down`.
     pub state: &'static str,
     pub udp: Option<bool>,
     pub tcp: Option<bool>,
-    /// How long the last answer over UDP took.
+    /// The round-trip time of the peer's last answer over UDP.
     pub udp_took: Option<Duration>,
-    /// How long the last answer over TCP took.
+    /// The round-trip time of the peer's last answer over TCP.
     pub tcp_took: Option<Duration>,
 }
 
-/// Asks all known nodes for their reports, this one included.
+/// A function that collects the reachability reports of all known nodes, including this one.
 pub type ReachabilitySource = Arc<dyn Fn() -> BoxFuture<'static, Vec<ReachabilityReport>> + Send + Sync>;
 
 #[derive(Serialize)]

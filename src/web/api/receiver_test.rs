@@ -20,35 +20,36 @@ use crate::state::silence::User;
 const DISABLED: &str = "receiver tests are allowed only to users of basic_auth_users in --web.config.file, to \
                         those of a --web.trusted-proxy, or to everybody with the flag --web.enable-receiver-test";
 
-/// The body of the request. All keys are optional.
+/// The request body of a receiver test. All keys are optional.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct TestRequest {
     /// Labels of the test alert, in addition to `alertname`.
     pub labels: BTreeMap<String, String>,
     pub annotations: BTreeMap<String, String>,
-    /// Send the test alert as resolved, not as firing.
+    /// Whether to send the test alert as resolved rather than firing.
     pub resolved: bool,
-    /// Report what would be sent, with secrets masked, and send nothing.
+    /// Whether to send nothing, and only report what would be sent, with secrets masked.
     pub dry_run: bool,
 }
 
-/// The response.
+/// The response body of a receiver test: each attempt that was made.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TestReport {
     pub receiver: String,
     pub attempts: Vec<TestAttempt>,
 }
 
-/// One attempt of one integration.
+/// One attempt of one integration to send the test notification.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TestAttempt {
     pub integration: &'static str,
     pub index: usize,
-    /// Counted from 1.
+    /// The number of this attempt for its integration, from 1.
     pub attempt: usize,
     pub outcome: TestOutcome,
-    /// The error, why nothing was sent, what was not sent as configured, or what would be sent.
+    /// Details of the outcome: the error, the reason for skipping, how the sent message was degraded, or the request of
+    /// a dry run.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
     pub seconds: f64,
@@ -59,13 +60,13 @@ pub struct TestAttempt {
 pub enum TestOutcome {
     Sent,
     Failed,
-    /// A dry run. The message is the request that would be sent.
+    /// The test was a dry run. The attempt's message is the request that would have been sent.
     Rehearsed,
-    /// This integration does not send resolved alerts.
+    /// Nothing was sent, because the test alert is resolved and the integration does not send resolved alerts.
     Skipped,
 }
 
-/// The test could not be run.
+/// Why a receiver test could not be run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TestError {
     #[error("there is no receiver {0:?} in the running configuration")]
@@ -76,17 +77,17 @@ pub enum TestError {
 
 pub type TestFuture = Pin<Box<dyn Future<Output = Result<TestReport, TestError>> + Send>>;
 
-/// Sends a test notification through the receiver of this name.
+/// A function that sends a test notification through the receiver with the given name.
 pub type TestReceiver = Arc<dyn Fn(String, TestRequest) -> TestFuture + Send + Sync>;
 
-/// How `app` tests receivers, and who may ask for it.
+/// The function that runs receiver tests, which `app` provides, and who may call it.
 pub struct ReceiverTests {
-    /// Whether requests need no login.
+    /// Whether anonymous clients may run tests too (`--web.enable-receiver-test`).
     pub open: bool,
     pub run: TestReceiver,
 }
 
-/// Limit of the time for all attempts together, because a person waits for the response.
+/// The time limit for all attempts of a test together. It is short because a person waits for the response.
 pub const TEST_TIME_MAX: Duration = Duration::from_secs(25);
 
 /// Logs who asks for a test, and runs it.

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// A time in UTC with milliseconds, not rounded.
+/// A time that is serialized in UTC, truncated to milliseconds.
 pub(super) struct ApiTime(pub Time);
 
 impl Serialize for ApiTime {
@@ -23,12 +23,13 @@ impl Serialize for ApiTime {
     }
 }
 
-/// 200 with `value` as JSON, and a newline.
+/// Returns a 200 response with `value` as JSON, followed by a newline.
 pub(super) fn answer(value: &impl Serialize) -> Answer {
     answer_in(value, Bytes::from)
 }
 
-/// As [`answer`], in the body that `keep` makes of the text.
+/// Like [`answer`], but `keep` turns the JSON into the body's bytes. The caller can thus tie a permit to their
+/// lifetime.
 pub(super) fn answer_in(value: &impl Serialize, keep: impl FnOnce(Vec<u8>) -> Bytes) -> Answer {
     let mut out = Vec::new();
     if let Err(error) = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, ApiFormat)) {
@@ -42,12 +43,12 @@ pub(super) fn answer_in(value: &impl Serialize, keep: impl FnOnce(Vec<u8>) -> By
 struct ApiFormat;
 
 impl Formatter for ApiFormat {
-    /// All fractions are seconds, which are shown to the microsecond.
+    /// Writes a float with six decimals. Every float in this API is a number of seconds, so that shows microseconds.
     fn write_f64<W: ?Sized + Write>(&mut self, out: &mut W, seconds: f64) -> io::Result<()> {
         write!(out, "{seconds:.6}")
     }
 
-    /// Escapes the separators of lines and paragraphs, as Go does.
+    /// Escapes U+2028 and U+2029, the line and paragraph separators, as Go does.
     fn write_string_fragment<W: ?Sized + Write>(&mut self, out: &mut W, text: &str) -> io::Result<()> {
         if text.is_ascii() || !text.contains(['\u{2028}', '\u{2029}']) {
             return out.write_all(text.as_bytes());

@@ -47,7 +47,7 @@ pub(super) fn get(silences: &Silences, id: &str) -> Answer {
     json_body(StatusCode::OK, Body::whole(out))
 }
 
-/// Responds when the silence is on disk.
+/// Handles `POST /silences`. It responds only after the silence has been written to disk.
 pub(super) async fn post(silences: &Silences, user: &User, body: &ReadBody) -> Result<Answer, Fault> {
     let draft = draft(silence_body::read(&body_text(body))?);
     Ok(match silences.set(draft, user).await {
@@ -64,7 +64,7 @@ pub(super) async fn post(silences: &Silences, user: &User, body: &ReadBody) -> R
     })
 }
 
-/// Responds when the end of the silence is on disk.
+/// Handles `DELETE /silence/{silenceID}`. It responds only after the expired silence has been written to disk.
 pub(super) async fn delete(silences: &Silences, user: &User, id: &str) -> Answer {
     match silences.expire(id, user).await {
         Ok(()) => answer::ok(),
@@ -79,7 +79,8 @@ fn not_durable(message: &str, error: &NotDurable) -> Answer {
     refused(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string())
 }
 
-/// Such silences can only come from later versions of Alertmanager. API version 2 cannot represent them.
+/// Returns the 500 response for a silence with several sets of matchers, which API v2 cannot represent. Such a silence
+/// can only come from a later version of Alertmanager.
 fn several_sets(silence: &Silence) -> Answer {
     let text = format!("silence {} has several sets of matchers, which API version 2 cannot show", silence.id);
     refused(StatusCode::INTERNAL_SERVER_ERROR, &text)
@@ -103,7 +104,7 @@ fn draft(body: SilenceBody<'_>) -> Draft {
     }
 }
 
-/// Returns false, and writes nothing, for a silence with several sets of matchers.
+/// Writes `silence` as a JSON object. Returns `false`, and writes nothing, if it has several sets of matchers.
 fn push_silence(out: &mut Vec<u8>, silence: &Silence, state: State) -> bool {
     let Some(matchers) = silence.matchers() else { return false };
 

@@ -13,11 +13,12 @@ use crate::{
     go::url::Parts,
 };
 
-/// An alert is watched if it arrives later than this after its end.
+/// An alert is tracked only if it arrives more than this long after its `endsAt`.
 const LATE: TimeDelta = TimeDelta::minutes(1);
-/// How often an end must advance. Once is not enough, because two Prometheus servers resolve an alert one after the other.
+/// The number of times that a past `endsAt` must advance before a warning is logged. Once is not enough, because two
+/// Prometheus servers resolve an alert one after the other.
 const ADVANCES_MIN: u8 = 2;
-/// The watch starts over after this time, and warns at most once within it.
+/// The time after which tracking starts over. At most one warning is logged within it.
 const WINDOW: TimeDelta = TimeDelta::minutes(10);
 const WATCHED_MAX: usize = 1024;
 
@@ -28,7 +29,7 @@ pub(super) struct SlowClocks(Mutex<Window>);
 struct Window {
     since: Time,
     has_warned: bool,
-    /// The latest end of each firing and how often it has advanced, by the firing's alert and start.
+    /// The latest `endsAt` of each tracked alert and how often it has advanced, by fingerprint and `startsAt`.
     ends: HashMap<(Fingerprint, Time), (Time, u8)>,
 }
 
@@ -46,7 +47,8 @@ impl SlowClocks {
         );
     }
 
-    /// Returns an alert whose end keeps advancing although it lies in the past, unless this window has had one.
+    /// Returns an alert of `batch` whose `endsAt` keeps advancing although it is in the past. `None` if there is no
+    /// such alert, or if the current window has already had a warning.
     fn find<'b, 'p>(&self, batch: &'b [Posted<'p>], now: Time) -> Option<&'b Posted<'p>> {
         let latest_end = now - LATE;
         let mut late = batch.iter().filter(|alert| alert.ends_at < latest_end).peekable();
@@ -87,7 +89,8 @@ mod tests {
     use super::*;
     use crate::alert::Zones;
 
-    /// The minutes at which a warning is due, if each of 30 minutes has a post. `times` gives its start and end.
+    /// Posts an alert once a minute for 30 minutes, and returns the minutes that cause a warning. `times` maps the
+    /// current minute to the alert's start and end.
     fn warnings(times: impl Fn(i64) -> (i64, i64)) -> Vec<i64> {
         let at = |minute: i64| Time::UNIX_EPOCH + TimeDelta::days(1) + TimeDelta::minutes(minute);
         let clocks = SlowClocks::default();

@@ -24,23 +24,25 @@ pub struct ClusterStatus {
     /// This node's name; `None` without a cluster.
     pub name: Option<String>,
     pub settled: bool,
-    /// The members that are alive or suspect, this node included, by name.
+    /// The members that are alive or suspect, including this node, sorted by name.
     pub peers: Vec<PeerStatus>,
-    /// All known members in detail, under a key that Alertmanager does not have.
+    /// The details of all known members. They appear under the JSON key `members`, which Alertmanager does not have.
     pub members: Vec<MemberStatus>,
-    /// Configured peers that are not members. For the web interface only.
+    /// The `--cluster.peer` addresses at which there is no member. Only the web UI shows them.
     pub absent: Vec<Absent>,
-    /// Also under a key of its own, only while there are any.
+    /// Set while "resolved" notifications for expired alerts are held back, because unreachable peers may still receive
+    /// those alerts. It appears under the JSON key `heldEnds`.
     pub held_ends: Option<HeldEnds>,
-    /// Peers with another configuration, whose alerts are not taken. For the web interface only.
+    /// The names of peers with a different configuration, whose alerts this node does not accept. Only the web UI shows
+    /// them.
     pub foreign: Vec<String>,
     pub setup: ClusterSetup,
 }
 
-/// How this node finds its cluster. For the web interface only.
+/// This node's cluster settings, and what has come of them. Only the web UI shows them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSetup {
-    /// `--cluster.label`; nodes with another label are rejected.
+    /// The value of `--cluster.label`. Nodes with another label are rejected.
     pub label: String,
     /// Whether `--cluster.secret-file` is set.
     pub is_sealed: bool,
@@ -48,12 +50,12 @@ pub struct ClusterSetup {
     pub has_tls: bool,
     /// The number of `--cluster.peer` flags.
     pub peers: usize,
-    /// The peers that are host names.
+    /// The `--cluster.peer` values that are host names, with the results of their lookups.
     pub names: Vec<PeerName>,
-    /// After this time the node notifies even if it has not exchanged state.
+    /// The time after which the node starts to notify even if it has not exchanged state with its peers.
     pub settle_timeout: Duration,
-    /// Rejected packets and streams since the start: label `reason` of `alertmanager_cluster_strangers_total`, and the
-    /// count.
+    /// The number of packets and streams rejected since the start, for each `reason` label of
+    /// `alertmanager_cluster_strangers_total`.
     pub strangers: Vec<(&'static str, u64)>,
 }
 
@@ -73,20 +75,20 @@ pub struct MemberStatus {
     pub name: String,
     pub address: String,
     pub program: Program,
-    /// Empty while it is not known.
+    /// The member's program version. Empty while it is not known.
     pub version: String,
     pub state: &'static str,
     pub is_self: bool,
-    /// The position among live members, from 0.
+    /// The member's position among the live members, from 0.
     pub position: Option<u64>,
-    /// The time since the last exchange of state.
+    /// The time since this node last exchanged state with the member.
     pub last_exchange: Option<Duration>,
     pub round_trip: Option<Duration>,
     /// The member's clock minus this node's.
     pub clock_offset: Option<TimeDelta>,
-    /// Changes sent to the member that it has not acknowledged.
+    /// The number of state changes sent to the member that it has not acknowledged.
     pub unacknowledged: u64,
-    /// Whether it answers over UDP, and over TCP. `None`: not known yet.
+    /// Whether the member answers over UDP; `tcp` says the same for TCP. `None` while it is not known.
     pub udp: Option<bool>,
     pub tcp: Option<bool>,
 }
@@ -136,7 +138,7 @@ impl MemberStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerStatus {
     pub name: String,
-    /// `ip:port`.
+    /// The peer's cluster address, as `ip:port`.
     pub address: String,
 }
 
@@ -181,11 +183,11 @@ impl ClusterStatus {
     }
 }
 
-/// The part of the response after the cluster, cached until the configuration changes.
+/// Caches the part of the `GET /status` response that changes only with the configuration.
 #[derive(Default)]
 pub(super) struct StatusText(Mutex<Option<Cached>>);
 
-/// The configuration, and the text made from it.
+/// The configuration text that serves as the cache key, and the JSON that was built from it.
 type Cached = (Arc<str>, Arc<[u8]>);
 
 impl StatusText {
@@ -203,8 +205,8 @@ impl StatusText {
     }
 }
 
-/// The routes below `route`, by their id, that group by nothing although a route above them does. Alertmanager's text
-/// of the configuration leaves out `group_by: []`.
+/// Adds to `found` the ids of `route` and its descendants that group by nothing although an ancestor groups by
+/// something. They are listed separately because Alertmanager's configuration dump leaves out `group_by: []`.
 fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r str>) {
     let is_grouped = route.group_by_all || !route.group_by.is_empty();
     if is_grouped_above && !is_grouped {
@@ -259,7 +261,7 @@ pub(super) fn get(handles: &Handles, cache: &StatusText) -> Answer {
     let held_ends = handles.dispatcher.held_ends(handles.clock.now());
     ClusterStatus { held_ends, ..(handles.cluster)() }.push(&mut out);
 
-    // These change without a reload, so they are not part of the cached text.
+    // The unusable files change without a reload, so they are not part of the cached text.
     out.extend_from_slice(b",\"config\":{");
     let unusable_files = loaded.secret_files.unusable();
     if !unusable_files.is_empty() {

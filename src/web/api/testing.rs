@@ -1,4 +1,4 @@
-//! An API with all modules that it uses, in memory, for tests of `api`, `web` and `ui`.
+//! Helpers that build an [`Api`] on an in-memory node, for the tests of `api`, `server` and `ui`.
 
 use std::sync::Arc;
 
@@ -17,27 +17,27 @@ use crate::{
     net::trace::Tracer,
 };
 
-/// An API with this configuration. No notifications are sent.
+/// Builds an API with the configuration `config`. No notifications are sent.
 pub(crate) fn api(config: &str) -> Arc<Api> {
     clustered_api(config, ClusterStatus::default())
 }
 
-/// The same, with tracing.
+/// Builds an API that records its spans with `tracer`.
 pub(crate) fn traced_api(config: &str, tracer: &Tracer) -> Arc<Api> {
     api_of(Machine { tracer: tracer.clone(), ..machine(MemoryDisk::new(), config) }, ClusterStatus::default(), "")
 }
 
-/// The same, on this disk, which a thread writes as in production.
+/// Builds an API that stores its data on `disk`, written by a thread as in production.
 pub(crate) fn api_on(disk: MemoryDisk, config: &str) -> Arc<Api> {
     api_of(Machine { writer: WriterMode::Thread, ..machine(disk, config) }, ClusterStatus::default(), "")
 }
 
-/// The same, showing this cluster.
+/// Builds an API that reports `cluster` as the state of its cluster.
 pub(crate) fn clustered_api(config: &str, cluster: ClusterStatus) -> Arc<Api> {
     api_of(machine(MemoryDisk::new(), config), cluster, "")
 }
 
-/// The same, with one more flag.
+/// Builds an API with the additional command-line flag `flag`.
 pub(crate) fn api_with(config: &str, flag: &str) -> Arc<Api> {
     api_of(machine(MemoryDisk::new(), config), ClusterStatus::default(), flag)
 }
@@ -55,14 +55,14 @@ fn api_of(machine: Machine, cluster: ClusterStatus, flag: &str) -> Arc<Api> {
     Api::new(Handles { cluster: Arc::new(move || cluster.clone()), ..node.api.handles.clone() })
 }
 
-/// Status and body.
+/// Returns the status and the body of `answer`.
 pub(crate) async fn text(answer: Answer) -> (u16, String) {
     let (parts, body) = Response::into_parts(answer);
     let bytes = body.collect().await.unwrap().to_bytes();
     (parts.status.as_u16(), String::from_utf8(bytes.to_vec()).unwrap())
 }
 
-/// A request with a JSON body, or none.
+/// Builds a request with the JSON text `body`, which may be empty.
 pub(crate) fn request(method: &str, path: &str, body: &str) -> Request<Full<Bytes>> {
     let builder = Request::builder().method(method).uri(path).header("content-type", "application/json");
     builder.body(Full::from(body.to_owned())).unwrap()

@@ -1,4 +1,4 @@
-//! Every route against every role, and what is stored about users.
+//! Tests every route against every role, and checks which user names are stored with a silence.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::{
 
 const PROXY: &str = "192.0.2.1";
 
-/// Who asks, from where, with which headers. `login` stands for basic authentication.
+/// A client's IP address and request headers. The pseudo-header `login` stands for basic authentication as that user.
 type Caller = (&'static str, &'static [(&'static str, &'static str)]);
 const SRE: Caller = (PROXY, &[("login", "proxy"), ("x-user", "s"), ("x-groups", "all, sre")]);
 const DB: Caller = (PROXY, &[("login", "proxy"), ("x-user", "d"), ("x-groups", "all"), ("x-groups", "db")]);
@@ -26,13 +26,15 @@ const READER: Caller = (PROXY, &[("login", "reader"), ("x-user", "s"), ("x-group
 const SENDER: Caller = ("192.0.2.2", &[("login", "sender")]);
 const CALLERS: [Caller; 7] = [SRE, DB, GUEST, LOGIN, PRETENDER, READER, SENDER];
 
-/// Whether each of [`CALLERS`] gets through.
+/// Who may read: one character for each of [`CALLERS`], `+` if allowed and `-` if forbidden. The next three constants
+/// have the same form.
 const READ: &str = "++++++-";
 const SILENCE: &str = "++-+---";
 const POST: &str = "+--++-+";
 const OPERATE: &str = "+--++--";
 
-/// Routes by their labels. Those that take no change are only read.
+/// The expected access for each route that changes something, by method and metric label. All other routes are expected
+/// to have `READ`.
 const VERDICTS: [(&str, &str); 13] = [
     ("POST /api/v2/alerts", POST),
     ("POST /api/v2/silences", SILENCE),
@@ -68,7 +70,8 @@ fn server() -> (TestServer, tempfile::NamedTempFile) {
 }
 
 async fn ask(server: &TestServer, (from, headers): Caller, method: &str, path: &str, body: &Value) -> (u16, String) {
-    // The server refuses the origin itself, in other words, so that nothing waits for a reload.
+    // A reload comes from another origin, so that it is refused (with a different message) instead of waiting for a
+    // result.
     let mut request = Request::builder().method(method).uri(path).header("content-type", "application/json");
     if path == "/-/reload" {
         request = request.header("origin", "http://other.example");

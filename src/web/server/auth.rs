@@ -11,17 +11,18 @@ use http::{HeaderMap, header};
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
-/// Cached results of each kind.
+/// The maximum number of cached results, for successful and for failed logins each.
 const RESULTS_MAX: usize = 100;
 
-/// Checked instead when the user does not exist: cost 10, no known password.
+/// The hash that is checked when the user does not exist, so that the check takes as long. It has cost 10 and no known
+/// password.
 const UNKNOWN_USER_HASH: &str = "$2y$10$QOauhQNbBCuQDKes6eFzPeMqBSjb7Mr5DUmpZ/VcEd00UAV/LDeSi";
 
 #[derive(Debug, Default)]
 pub(super) struct Passwords {
     good: Results,
     bad: Results,
-    /// Held during a check.
+    /// Held while a hash is checked, so that only one check runs at a time.
     checking: tokio::sync::Mutex<()>,
 }
 
@@ -76,7 +77,7 @@ impl Passwords {
     }
 }
 
-/// The user name in the request, not verified.
+/// Returns the user name of the request's basic authentication, without verifying it.
 pub(super) fn name(headers: &HeaderMap) -> Option<String> {
     credentials(headers).map(|(name, _)| name)
 }
@@ -93,7 +94,7 @@ fn credentials(headers: &HeaderMap) -> Option<(String, String)> {
     Some((name.to_owned(), password.to_owned()))
 }
 
-/// Includes the parts' lengths, so that different lists have different digests.
+/// Hashes `parts` into a cache key. Their lengths are included, so that different lists have different digests.
 fn digest(parts: &[&str]) -> Key {
     let mut hasher = Sha256::new();
     for part in parts {

@@ -1,8 +1,8 @@
-//! A client's connection, between the socket and hyper.
+//! A wrapper around a client's connection, between the socket and hyper.
 //!
-//! Request lines are corrected with [`Framing`]. And when the response is complete before the whole request was read,
-//! the rest is read and discarded for a while: closing a socket with unread data resets the connection, and the client
-//! would never see the response.
+//! It escapes invalid characters in request lines, using [`Framing`]. It also does a lingering close: if the response
+//! is complete before the whole request was read, the rest is read and discarded for a while. Closing a socket with
+//! unread data would reset the connection, and the client would never see the response.
 
 use std::{
     io,
@@ -24,9 +24,9 @@ const LINGER_MAX: Duration = Duration::from_secs(5);
 pub(super) struct ClientStream<S> {
     inner: S,
     framing: Framing,
-    /// Corrected bytes that did not fit into the reader's buffer, since escapes are longer.
+    /// Escaped bytes that did not fit into the reader's buffer, because escaping made them longer.
     pending: Vec<u8>,
-    /// Set once the sending side is shut down: when to stop reading.
+    /// The deadline for discarding the rest of a request. `None` until the sending side is shut down.
     linger: Option<Pin<Box<Sleep>>>,
 }
 

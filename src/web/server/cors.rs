@@ -11,7 +11,7 @@ use crate::{
     web::api::{Answer, Body},
 };
 
-/// The permission for the origin of one request.
+/// The CORS permission that the origin of one request is granted.
 pub(super) struct Permission {
     origin: HeaderValue,
     /// Whether the page may use the browser's cookies and stored login.
@@ -19,7 +19,8 @@ pub(super) struct Permission {
 }
 
 impl Permission {
-    /// `None` if the request has no origin, or one that does not match.
+    /// Returns the permission for the request's `Origin`, or `None` if that header is missing or does not match
+    /// `allowed`.
     pub fn of(allowed: &Anchored, headers: &HeaderMap) -> Option<Self> {
         let origin = headers.get(header::ORIGIN)?;
         let matches = origin.to_str().is_ok_and(|origin| !origin.is_empty() && allowed.is_match(origin));
@@ -29,7 +30,7 @@ impl Permission {
     }
 }
 
-/// The response to a permitted origin, if the request is a preflight.
+/// Returns the response to a CORS preflight, or `None` if `request` is not one. The caller has checked its origin.
 pub(super) fn preflight<B>(request: &Request<B>) -> Option<Answer> {
     if request.method() != Method::OPTIONS || !request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_METHOD) {
         return None;
@@ -47,7 +48,7 @@ pub(super) fn preflight<B>(request: &Request<B>) -> Option<Answer> {
     Some(answer)
 }
 
-/// Adds the headers that every response of the API has when the flag is set.
+/// Adds the CORS headers to a response of the API: `Vary` always, and the others if there is a `permission`.
 pub(super) fn add_headers(answer: &mut Answer, permission: Option<Permission>) {
     let out = answer.headers_mut();
     out.insert(header::VARY, HeaderValue::from_static("Origin"));
@@ -65,7 +66,7 @@ pub(super) fn is_cross_origin(headers: &HeaderMap) -> bool {
     let Some(origin) = text("origin") else { return false };
     match text("sec-fetch-site") {
         Some(site) => site != "same-origin",
-        // Browsers send that header only over HTTPS and to the local host.
+        // Browsers send `Sec-Fetch-Site` only over HTTPS and to localhost, so compare the hosts instead.
         None => origin.split_once("://").is_none_or(|(_, host)| Some(host) != text("host")),
     }
 }

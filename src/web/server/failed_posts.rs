@@ -11,9 +11,10 @@ use crate::{
     pipeline::intake::is_new_minute,
 };
 
-/// The values of the label `code`, besides `other`. They exist from the start, so that a rule sees the first failure.
+/// The HTTP statuses that have their own value of the label `code`; all others count as `other`. Their series exist
+/// from the start, so that an alerting rule sees the first failure.
 const CODES: [&str; 13] = ["301", "400", "401", "403", "404", "408", "410", "413", "415", "422", "429", "500", "503"];
-/// Bytes of a path that are logged.
+/// The maximum number of bytes of a path that are logged.
 const PATH_BYTES_MAX: usize = 200;
 
 pub(super) struct FailedPosts {
@@ -23,7 +24,7 @@ pub(super) struct FailedPosts {
     unreadable_minute: AtomicI64,
 }
 
-/// Those with one status.
+/// The counter of the failed posts with one HTTP status, and the minute in which one was last logged.
 struct Failures {
     code: &'static str,
     count: IntCounter,
@@ -51,7 +52,7 @@ impl FailedPosts {
         }
     }
 
-    /// A post of alerts has got this status.
+    /// Counts and logs a post of alerts if its response `status` means that the alerts were lost.
     pub fn note_answer(&self, from: IpAddr, path: &str, status: StatusCode) {
         // Clients post again after 307. After 301 they send a GET, which succeeds without the alerts.
         if status.is_success() || status == StatusCode::TEMPORARY_REDIRECT {
@@ -68,8 +69,8 @@ impl FailedPosts {
         }
     }
 
-    /// A request is no valid HTTP, or its head is too large. Nobody can tell whether it had alerts, so it is not
-    /// counted.
+    /// Logs, at most once a minute, a request that is not valid HTTP or whose head is too large. It is not counted,
+    /// because nobody can tell whether it contained alerts.
     pub fn note_unreadable(&self, from: IpAddr, error: &hyper::Error) {
         if is_new_minute(&self.unreadable_minute, self.clock.now()) {
             tracing::warn!(%from, err = %error, "Refused a request that cannot be read");

@@ -7,7 +7,7 @@
 
 use memchr::{memchr, memchr3};
 
-/// Bytes kept of a header line: enough for `Content-Length` and `Transfer-Encoding`.
+/// The number of bytes that are kept of each header line. It is enough for `Content-Length` and `Transfer-Encoding`.
 const LINE_BYTES_MAX: usize = 64;
 
 /// Parses just enough of HTTP/1 to tell request lines from the rest. Malformed input passes unchanged, and hyper
@@ -22,13 +22,13 @@ pub(super) struct Framing {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum At {
-    /// Before a request line, or (`true`) within it.
+    /// The parser is before a request line (`false`) or within it (`true`).
     RequestLine(bool),
     Headers,
     Body(u64),
     ChunkHead,
     Trailers,
-    /// Malformed, or not HTTP/1. The rest passes unchanged.
+    /// The input is malformed or not HTTP/1, so the rest passes unchanged.
     Unknown,
 }
 
@@ -47,7 +47,8 @@ enum Length {
 }
 
 impl Framing {
-    /// Processes the next bytes from the client. Returns a changed copy if a request line needed escapes.
+    /// Processes the next `bytes` from the client. Returns an escaped copy if a request line needed escapes, or `None`
+    /// if they can pass unchanged.
     pub fn read(&mut self, bytes: &[u8]) -> Option<Vec<u8>> {
         let mut changed: Option<Vec<u8>> = None;
         let mut rest = bytes;
@@ -75,7 +76,7 @@ impl Framing {
         self.at != At::RequestLine(false)
     }
 
-    /// Consumes the next line, or the next part of a body. Returns its length.
+    /// Consumes the next line or the next part of a body from `bytes`, and returns the number of bytes consumed.
     fn step(&mut self, bytes: &[u8]) -> usize {
         let line = || memchr(b'\n', bytes).map_or((bytes.len(), false), |end| (end + 1, true));
         match self.at {
@@ -174,7 +175,8 @@ mod tests {
 
     use super::*;
 
-    /// What hyper reads if the client's bytes arrive in pieces of this size, and whether a request is incomplete then.
+    /// Feeds `bytes` to a `Framing` in pieces of `piece` bytes. Returns what hyper would read, and whether a request is
+    /// left incomplete.
     fn forwarded(bytes: &[u8], piece: usize) -> (Vec<u8>, bool) {
         let mut framing = Framing::default();
         let out = bytes.chunks(piece).flat_map(|piece| framing.read(piece).unwrap_or_else(|| piece.to_vec())).collect();

@@ -7,7 +7,8 @@ use http::{
 
 const FRAMES: &str = "frame-ancestors";
 
-/// A configured header replaces ours. A policy is added to ours instead, since browsers apply both.
+/// Adds the `configured` headers to a response, replacing those of the same name. A `Content-Security-Policy` is
+/// appended instead, since browsers apply both. A configured rule about framing replaces the response's own.
 pub(super) fn add_configured(headers: &mut HeaderMap, configured: &[(HeaderName, HeaderValue)]) {
     let is_about_frames = |(name, value): &(HeaderName, HeaderValue)| {
         name == X_FRAME_OPTIONS || String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase().contains(FRAMES)

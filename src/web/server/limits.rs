@@ -1,4 +1,4 @@
-//! Limits of concurrent GET requests, and of requests per time.
+//! The concurrency limit for GET requests, and the rate limit for all requests.
 
 use std::{sync::Arc, time::Duration};
 
@@ -33,7 +33,7 @@ impl Drop for GetPermit {
 }
 
 impl GetLimit {
-    /// `max` 0: the number of CPUs, at least 8.
+    /// Creates a limit of `max` concurrent requests. 0 means the number of CPUs, but at least 8.
     pub fn new(max: usize, metrics: &Metrics) -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let max = if max == 0 { processors.max(8) } else { max.min(Semaphore::MAX_PERMITS) };
@@ -45,7 +45,7 @@ impl GetLimit {
         }
     }
 
-    /// A permit, or the error text for the client.
+    /// Takes a permit for one GET request. If the limit is reached, returns the error text for the client.
     pub fn enter(&self) -> Result<GetPermit, String> {
         let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
             self.refused.inc();
@@ -65,7 +65,7 @@ pub(super) struct RateLimit {
     level: Mutex<Level>,
 }
 
-/// How many tokens the bucket held, and when.
+/// The number of tokens that the bucket held at the time `at`.
 #[derive(Debug)]
 struct Level {
     tokens: f64,
@@ -78,7 +78,7 @@ impl RateLimit {
         RateLimit { interval, burst, level: Mutex::new(Level { tokens: burst, at: now }) }
     }
 
-    /// Takes a token if there is one.
+    /// Takes a token from the bucket, and returns `false` if there is none.
     pub fn admit(&self, now: Instant) -> bool {
         let mut level = self.level.lock();
         let gained = now.saturating_duration_since(level.at).as_secs_f64() / self.interval.as_secs_f64();

@@ -39,7 +39,7 @@ pub(super) async fn open(texts: &[String]) -> Result<Vec<TcpListener>, ListenErr
 
     let mut listeners = Vec::new();
     for (text, at) in texts.iter().zip(&addresses) {
-        // A socket of both families would take the port from the flag that names an IPv6 address.
+        // A dual-stack socket would occupy the port that another flag wants for an IPv6 address.
         let is_shared = at.port() != 0 && addresses.iter().any(|other| other.is_ipv6() && other.port() == at.port());
         let wildcard = if is_shared { Wildcard::OwnFamily } else { Wildcard::BothFamilies };
         let listener =
@@ -49,7 +49,7 @@ pub(super) async fn open(texts: &[String]) -> Result<Vec<TcpListener>, ListenErr
     Ok(listeners)
 }
 
-/// What [`open`] does, short of taking the ports.
+/// Resolves and checks the addresses in `texts` as [`open`] does, but without occupying their ports.
 pub(super) async fn rehearse(texts: &[String]) -> Result<(), ListenError> {
     for (text, at) in texts.iter().zip(resolve_all(texts).await?) {
         sockets::check(at).map_err(|source| ListenError::Bind { address: text.clone(), source })?;
@@ -65,7 +65,7 @@ async fn resolve_all(texts: &[String]) -> Result<Vec<SocketAddr>, ListenError> {
     if addresses.is_empty() { Err(ListenError::Nothing) } else { Ok(addresses) }
 }
 
-/// Of a host name the first IPv4 address counts, else its first address.
+/// Resolves the listen address `text`. For a host name, the first IPv4 address is used, or else the first address.
 async fn resolve(text: &str) -> Result<SocketAddr, ListenError> {
     if text.starts_with("vsock://") {
         return Err(ListenError::Vsock(text.to_owned()));
@@ -86,7 +86,8 @@ async fn resolve(text: &str) -> Result<SocketAddr, ListenError> {
         .ok_or_else(|| to_error(io::Error::new(io::ErrorKind::NotFound, "no such host")))
 }
 
-/// As in Go, the port may be the name of a service, or empty for any. `services` reads `/etc/services`.
+/// Parses a listen address. As in Go, the port may be the name of a service, or empty for any free port. `services`
+/// returns the content of `/etc/services`.
 fn parse(text: &str, services: impl FnOnce() -> String) -> Result<HostPort, HostPortError> {
     let text = if text.is_empty() { ":" } else { text };
     let parsed = text.parse();
@@ -104,7 +105,8 @@ fn parse(text: &str, services: impl FnOnce() -> String) -> Result<HostPort, Host
     }
 }
 
-/// A line is `name port/protocol aliases # comment`.
+/// Returns the TCP port in a `line` of `/etc/services` if the line is about the service `wanted`. Its format is
+/// `name port/protocol aliases # comment`.
 fn port_of_service(line: &str, wanted: &str) -> Option<u16> {
     let mut words = line.split('#').next()?.split_whitespace();
     let name = words.next()?;
@@ -114,7 +116,7 @@ fn port_of_service(line: &str, wanted: &str) -> Option<u16> {
     if is_wanted { port.parse().ok() } else { None }
 }
 
-/// The sockets that systemd opened for this process (`LISTEN_FDS`).
+/// Returns the listening sockets that systemd opened for this process (`LISTEN_FDS`).
 pub(super) fn from_systemd() -> Result<Vec<TcpListener>, ListenError> {
     let mut handed = listenfd::ListenFd::from_env();
     let mut listeners = Vec::new();

@@ -47,26 +47,26 @@ use crate::{
     web::{api::Api, ui::Ui},
 };
 
-/// The settings of the flags.
+/// The server's settings, from the command-line flags.
 #[derive(Clone, Debug, Default)]
 pub struct WebOptions {
-    /// `host:port`; the host may be empty or in brackets.
+    /// The addresses to listen on, as `host:port`. The host may be empty or in brackets.
     pub listen_addresses: Vec<String>,
-    /// Use the sockets that systemd passes on instead.
+    /// Whether to use the sockets that systemd passes, instead of `listen_addresses`.
     pub systemd_socket: bool,
     pub config_file: Option<PathBuf>,
-    /// `--web.route-prefix`, or the path of the external URL.
+    /// The path prefix of all routes: `--web.route-prefix`, or else the path of the external URL.
     pub route_prefix: String,
-    /// Origins whose pages may use the API. `None`: no other origin.
+    /// The origins whose pages may use the API (CORS). `None` allows no other origin.
     pub cors_origin: Option<Anchored>,
     pub access: AccessOptions,
-    /// Limit of concurrent GET requests. 0: the number of CPUs, at least 8.
+    /// The maximum number of concurrent GET requests. 0 means the number of CPUs, but at least 8.
     pub get_concurrency: usize,
-    /// Limit of the time for one request. `None` or zero: unlimited.
+    /// The time limit for one request. `None` or zero means no limit.
     pub timeout: Option<Duration>,
-    /// Limit of file descriptors of the process. `None`: unlimited.
+    /// The process's limit of open file descriptors, or `None` if it is unlimited.
     pub open_files_max: Option<u64>,
-    /// Check the addresses, but open no socket.
+    /// Whether to only check the listen addresses, without opening a socket.
     pub is_rehearsal: bool,
 }
 
@@ -78,7 +78,7 @@ pub type ReloadRequest = oneshot::Sender<Result<(), ReloadFailed>>;
 #[error("{0}")]
 pub struct ReloadFailed(pub String);
 
-/// The server cannot start.
+/// Why the server cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum WebError {
     #[error(transparent)]
@@ -87,7 +87,7 @@ pub enum WebError {
     File(#[from] WebFileError),
 }
 
-/// A server that listens, but does not answer yet.
+/// A server whose sockets are bound, but which does not answer requests yet.
 pub struct Web {
     options: WebOptions,
     listeners: Vec<TcpListener>,
@@ -119,7 +119,7 @@ impl Web {
         Ok(Web { options, listeners, file, tls })
     }
 
-    /// The addresses it listens on, in the order of the flags.
+    /// Returns the addresses that the server listens on, in the order of the flags.
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect()

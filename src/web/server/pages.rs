@@ -31,7 +31,7 @@ fn answer(status: StatusCode, content_type: HeaderValue, body: impl Into<bytes::
     answer
 }
 
-/// `OK` for probes; no body for HEAD.
+/// Returns the `OK` response of the health and readiness probes. It has no body for HEAD.
 pub(super) fn ok(method: &Method) -> Answer {
     if method == Method::HEAD {
         return Response::new(Body::empty());
@@ -39,7 +39,7 @@ pub(super) fn ok(method: &Method) -> Answer {
     answer(StatusCode::OK, TEXT, "OK")
 }
 
-/// An error as plain text with a newline.
+/// Returns an error response with `text` and a newline, as plain text.
 pub(super) fn error(status: StatusCode, text: &str) -> Answer {
     let mut answer = answer(status, TEXT, format!("{text}\n"));
     answer.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -50,7 +50,7 @@ pub(super) fn not_found() -> Answer {
     error(StatusCode::NOT_FOUND, "404 page not found")
 }
 
-/// Plain text without the header that errors have.
+/// Returns a plain-text response. Unlike [`error`], it adds neither a newline nor `X-Content-Type-Options`.
 pub(super) fn text(status: StatusCode, text: impl Into<bytes::Bytes>) -> Answer {
     answer(status, TEXT, text)
 }
@@ -59,7 +59,8 @@ pub(super) fn empty_ok() -> Answer {
     Response::new(Body::empty())
 }
 
-/// The response to a method that a known path does not handle: its methods for OPTIONS, else 405.
+/// Returns the response to a `method` that a known path does not handle: 200 for OPTIONS, otherwise 405. Both list the
+/// `allowed` methods.
 pub(super) fn methods(method: &Method, allowed: &[&str]) -> Answer {
     let mut answer = match *method {
         Method::OPTIONS => empty_ok(),
@@ -72,7 +73,7 @@ pub(super) fn methods(method: &Method, allowed: &[&str]) -> Answer {
     answer
 }
 
-/// A redirect to a path of this server, with a body for GET and HEAD.
+/// Returns a redirect to `path` on this server. It has a body only for GET and HEAD.
 pub(super) fn redirect(status: StatusCode, method: &Method, path: &str, query: Option<&str>) -> Answer {
     let location = query.map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
     let mut answer = if [Method::GET, Method::HEAD].contains(method) {
@@ -109,7 +110,7 @@ fn uncached(mut answer: Answer) -> Answer {
     answer
 }
 
-/// The metrics, compressed if the client accepts gzip.
+/// Returns the response of `/metrics`, compressed if the client accepts gzip.
 pub(super) fn metrics(metrics: &Metrics, headers: &HeaderMap) -> Answer {
     let text = match metrics.scrape() {
         Ok(text) => text,
@@ -140,7 +141,7 @@ pub(super) fn gzipped(text: &[u8]) -> Option<Vec<u8>> {
     encoder.finish().ok()
 }
 
-/// The response with its body compressed, unless it is streamed or too short to benefit.
+/// Compresses the body of `answer` with gzip, unless it is streamed or too short to benefit.
 pub(super) async fn compressed(answer: Answer) -> Answer {
     const BYTES_MIN: usize = 1_024;
     if answer.body().known_len().is_none_or(|length| length < BYTES_MIN) {

@@ -15,7 +15,7 @@ use std::{
 
 use futures_util::task::AtomicWaker;
 
-/// Polls in a row; after that the task yields to others.
+/// The maximum number of polls in a row, after which the task yields to others.
 const POLLS_MAX: usize = 8;
 
 /// Wraps a future that is polled again when it wakes itself.
@@ -25,7 +25,7 @@ pub(super) struct Repoll<F> {
     waker: Waker,
 }
 
-/// The waker passed to the future.
+/// The waker that the wrapped future gets. A wake-up during a poll only sets a flag, and does not reach the runtime.
 #[derive(Default)]
 struct SelfWaker {
     /// The runtime's waker, for wake-ups while the future is not being polled.
@@ -54,7 +54,6 @@ impl<F> Repoll<F> {
         Repoll { future, waker: Arc::clone(&state).into(), state }
     }
 
-    /// The wrapped future.
     pub fn inner(&mut self) -> &mut F {
         &mut self.future
     }
@@ -97,7 +96,8 @@ mod tests {
         }
     }
 
-    /// Polls once a future that wakes itself `wakes` times. Returns how often it was polled and the task woken.
+    /// Polls a `Repoll` once, around a future that wakes itself `wakes` times. Returns how often the inner future was
+    /// polled, and how often the task was woken.
     fn poll_once(wakes: usize) -> (usize, usize) {
         let count = Arc::new(Count::default());
         let mut polls = 0;

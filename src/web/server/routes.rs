@@ -24,7 +24,8 @@ pub(super) enum Page {
     V1Gone,
 }
 
-/// Path, label `handler` of the request metrics, page, methods. A `*` at the end stands for one segment.
+/// The server's own pages: the path, the `handler` label of the request metrics, the page, and its methods. A `*` at
+/// the end of a path stands for one segment.
 pub(super) const PAGES: [(&str, &str, Page, &[Method]); 10] = [
     ("/favicon.ico", "/favicon.ico", Page::Favicon, &[Method::GET]),
     ("/metrics", "/metrics", Page::Metrics, &[Method::GET]),
@@ -38,7 +39,7 @@ pub(super) const PAGES: [(&str, &str, Page, &[Method]); 10] = [
     ("/api/v1/silence/*", "/silence/:sid", Page::V1Gone, &[Method::GET, Method::DELETE]),
 ];
 
-/// What handles a request.
+/// The result of routing a request: its handler, or the redirect or error that it gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Target<'p> {
     /// The API, with the rest of the path after `/api/v2`, still escaped.
@@ -47,40 +48,42 @@ pub(super) enum Target<'p> {
     Ui(Endpoint<'p>),
     /// One of the server's own pages, with its label for metrics.
     Page(Page, &'static str),
-    /// The path contains doubled slashes or dots: a permanent redirect for all methods.
+    /// A permanent redirect to this clean path, for all methods. The request's path has doubled slashes or dot
+    /// segments.
     Moved(String),
-    /// Only case or the trailing slash differ: a permanent redirect for GET, a temporary one for other methods.
+    /// A redirect to this path, from which the request's differs only in case or a trailing slash. It is permanent for
+    /// GET and temporary for other methods.
     Near(String),
-    /// `/` is redirected to the route prefix.
+    /// A redirect from `/` to this route prefix.
     Prefix(String),
-    /// OPTIONS, or a method that the path does not handle: the methods that it does.
+    /// The methods that the path handles, as the answer to OPTIONS or to a method that it does not handle.
     Methods(Vec<&'static str>),
     NotFound,
     /// The path does not start with a slash, or contains an invalid escape.
     Malformed,
 }
 
-/// Routes below a prefix.
+/// The router for all paths below the route prefix.
 #[derive(Clone, Debug)]
 pub(super) struct Routes {
-    /// Without a trailing slash; empty for none.
+    /// The route prefix, with a leading slash and no trailing one. Empty if there is none.
     prefix: String,
 }
 
 impl Routes {
-    /// `prefix` as in `--web.route-prefix`, with or without slashes at its ends.
+    /// Creates the router. `prefix` is the value of `--web.route-prefix`, with or without slashes at its ends.
     pub fn new(prefix: &str) -> Self {
         let trimmed = prefix.trim_matches('/');
         Routes { prefix: if trimmed.is_empty() { String::new() } else { format!("/{trimmed}") } }
     }
 
-    /// The page with exactly this path, with its label.
+    /// Returns the server's own page with exactly this `path` and `method`, and its metric label.
     pub fn page(&self, method: &Method, path: &str) -> Option<(Page, &'static str)> {
         let (page, label, methods) = self.find(path)?;
         methods.contains(method).then_some((page, label))
     }
 
-    /// The handler for `path`, which is as in the request line, still escaped.
+    /// Routes a request. `path` is still percent-encoded, as in the request line.
     pub fn target<'p>(&self, method: &Method, path: &'p str) -> Target<'p> {
         if !path.starts_with('/') || go::url::validate_escapes(path).is_err() {
             return Target::Malformed;
@@ -110,7 +113,7 @@ impl Routes {
         self.own_target(method, path)
     }
 
-    /// The handler for a path that neither the API nor the web interface has.
+    /// Routes a `path` that belongs to neither the API nor the web UI.
     fn own_target(&self, method: &Method, path: &str) -> Target<'static> {
         let decoded = percent_decode_str(path).decode_utf8_lossy();
         let clean = cleaned(&decoded);
@@ -138,8 +141,8 @@ impl Routes {
         self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
     }
 
-    /// What the request asks for. A post that only gets an error or a redirect is taken for one of alerts, so that
-    /// its sender learns what is wrong.
+    /// Returns the permission that a request requires. A write that would only get an error or a redirect counts as a
+    /// post of alerts, so that a misconfigured sender sees that response rather than a 403.
     pub fn need(&self, method: &Method, path: &str) -> Need {
         let need = match self.target(method, path) {
             Target::Api(path) => api::need(method, path),
@@ -150,7 +153,7 @@ impl Routes {
         need.unwrap_or(if method.is_safe() { Need::Read } else { Need::PostAlerts })
     }
 
-    /// The label for metrics, if the path has a handler.
+    /// Returns the `handler` label of the request metrics, or `None` if `path` has no handler.
     pub fn label(&self, method: &Method, path: &str) -> Option<&'static str> {
         match self.target(method, path) {
             Target::Api(path) => Some(api::handler_label(path)),
@@ -169,7 +172,7 @@ impl Routes {
         hit.map(|(_, label, page, methods)| (*page, *label, *methods))
     }
 
-    /// A known path that handles `method` and differs from `path` only in case or by a trailing slash.
+    /// Returns a known path that handles `method` and differs from `path` only in case or by a trailing slash.
     fn near(&self, method: &Method, path: &str) -> Option<String> {
         let has = |path: &str| self.find(path).is_some_and(|(.., methods)| methods.contains(method));
         let other = path.strip_suffix('/').map_or_else(|| format!("{path}/"), str::to_owned);
@@ -180,7 +183,7 @@ impl Routes {
         [path, &other].into_iter().filter_map(|path| self.in_right_case(path)).find(|known| has(known))
     }
 
-    /// The path of a page that differs from `path` at most in case.
+    /// Returns the path of the page in [`PAGES`] that equals `path` if case is ignored.
     fn in_right_case(&self, path: &str) -> Option<String> {
         PAGES.iter().find_map(|(pattern, ..)| {
             let stem = format!("{}{}", self.prefix, pattern.trim_end_matches('*'));
@@ -196,7 +199,7 @@ impl Routes {
     }
 }
 
-/// These methods and OPTIONS, sorted.
+/// Returns the names of `methods` and OPTIONS, sorted.
 fn names(methods: &'static [Method]) -> Vec<&'static str> {
     let mut names: Vec<&str> = methods.iter().map(Method::as_str).chain(["OPTIONS"]).collect();
     names.sort_unstable();
@@ -207,7 +210,7 @@ fn is_clean(path: &str) -> bool {
     !path.contains("//") && !path.split('/').any(|segment| segment == "." || segment == "..")
 }
 
-/// Removes doubled slashes and dots; a trailing slash stays.
+/// Removes doubled slashes from `path` and resolves its `.` and `..` segments. A trailing slash stays.
 fn cleaned(path: &str) -> Cow<'_, str> {
     if path.starts_with('/') && is_clean(path) {
         return Cow::Borrowed(path);

@@ -31,38 +31,39 @@ use super::{
 };
 use crate::{base::metrics::Metrics, net::web_file::Acceptor};
 
-/// Limit of connections over all listeners. Further ones wait to be accepted.
+/// The maximum number of open connections over all listeners. Further clients wait to be accepted.
 pub const CONNECTIONS_MAX: usize = 4096;
 
-/// Limit of connections for a process that may have `open_files_max` files open: at most half of them, because storage,
-/// peers and receivers need some too.
+/// Returns the connection limit for a process that may have `open_files_max` files open. It is at most half of that
+/// number, because storage, peers and receivers need file descriptors too.
 pub(super) fn connections_max(open_files_max: Option<u64>) -> usize {
     let half = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 2).unwrap_or(usize::MAX));
     half.clamp(1, CONNECTIONS_MAX)
 }
 
 const HANDSHAKE_TIME: Duration = Duration::from_secs(10);
-/// From the end of one request to the end of the next one's head. Prometheus keeps idle connections for 5 minutes.
+/// The time limit from the end of one request to the end of the next request's head. It must exceed the 5 minutes for
+/// which Prometheus keeps idle connections.
 const HEAD_TIME: Duration = Duration::from_secs(15 * 60);
 const SKIPPED_BYTES_MAX: usize = 256 << 10;
 const SKIP_TIME: Duration = Duration::from_millis(500);
 const HEAD_BYTES_MAX: usize = 512 << 10;
-/// hyper's default of 100 is too low behind proxies that add many.
+/// The maximum number of headers in a request. hyper's default of 100 is too low behind proxies that add many.
 const HEADERS_MAX: usize = 1000;
 const HTTP2_STREAMS_MAX: u32 = 250;
 const HTTP2_HEADERS_BYTES_MAX: u32 = 64 << 10;
-/// A connection is closed when its client acknowledges no data for this long, so that it does not occupy a permit for
-/// ever.
+/// The TCP user timeout: a connection is closed if its client acknowledges no data for this time. Otherwise it would
+/// count towards the connection limit for ever.
 #[cfg(target_os = "linux")]
 const STALL_TIME: Duration = Duration::from_secs(60);
-/// The pause after a failure to accept, because file descriptors may have run out.
+/// The pause after a failed accept. It avoids a busy loop when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Shared by all connections.
+/// The state that all listeners and connections share.
 pub(super) struct Server {
     pub service: Arc<Service>,
     pub failed_posts: Arc<FailedPosts>,
-    /// `None`: plain HTTP.
+    /// The TLS configuration, or `None` for plain HTTP.
     pub tls: Option<Acceptor>,
     pub metrics: Arc<Metrics>,
     pub permits: Arc<Semaphore>,
@@ -106,7 +107,8 @@ impl Server {
         }
     }
 
-    /// Gets a permit before it accepts, so that further connections stay in the system's queue.
+    /// Accepts the next connection. It first waits for a permit, so that connections beyond the limit stay in the
+    /// kernel's backlog.
     async fn accept(&self, listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr, OwnedSemaphorePermit)> {
         let permit = match Arc::clone(&self.permits).try_acquire_owned() {
             Ok(permit) => permit,
@@ -243,8 +245,8 @@ impl Server {
                     failed_posts.note_answer(from.ip(), uri.path(), answer.status());
                 }
 
-                // hyper closes a connection with an unread body. Unless it is told, a proxy sends its next request into
-                // that.
+                // hyper closes a connection whose request body is unread. Without `Connection: close`, a proxy would
+                // send its next request on that connection.
                 if is_http1 && !body.is_end_stream() && (waits || !skip(&mut body).await) {
                     answer.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
                 }
@@ -254,8 +256,8 @@ impl Server {
     }
 }
 
-/// Answers plain HTTP at the TLS port as Go does, so that its sender can log the reason. No TLS record begins with a
-/// letter.
+/// Returns `stream` unless the client speaks plain HTTP to the TLS port. Such a client gets a 400, as from Go, so that
+/// it can log the reason. The first byte decides, because no TLS record begins with a letter.
 async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<TcpStream> {
     let mut first = [0];
     stream.peek(&mut first).await?;
@@ -270,7 +272,8 @@ async fn refuse_plain_http(mut stream: TcpStream) -> io::Result<TcpStream> {
     Err(io::Error::new(io::ErrorKind::InvalidData, "client sent an HTTP request to an HTTPS server"))
 }
 
-/// Reads the rest of a body that nobody wanted. Returns `false` if it is too long or too slow.
+/// Reads and discards the rest of a request `body` that the handler left unread. Returns `false` if it is too long or
+/// too slow.
 async fn skip(body: &mut Incoming) -> bool {
     let read = async {
         let mut left = SKIPPED_BYTES_MAX;
@@ -287,7 +290,7 @@ pub(super) async fn stopped(stop: &mut watch::Receiver<bool>) {
     let _ = stop.wait_for(|stop| *stop).await;
 }
 
-/// Waits until the server stops, or the connection has had no request for as long as HTTP/1.1 waits for a head.
+/// Waits until the server stops, or until an HTTP/2 connection has had no request for [`HEAD_TIME`].
 async fn stopped_or_idle(stop: &mut watch::Receiver<bool>, requests: &mut watch::Receiver<()>) {
     let idle = async { while let Ok(Ok(())) = tokio::time::timeout(HEAD_TIME, requests.changed()).await {} };
     tokio::select! {
@@ -296,7 +299,8 @@ async fn stopped_or_idle(stop: &mut watch::Receiver<bool>, requests: &mut watch:
     }
 }
 
-/// At level `debug`, because clients may close connections at any time.
+/// Logs the error that ended a connection, if any. The level is `debug`, because clients may close connections at any
+/// time.
 fn log_end(from: SocketAddr, ended: Result<(), hyper::Error>) {
     if let Err(error) = ended {
         tracing::debug!(%from, err = %error, "Connection ended");

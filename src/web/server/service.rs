@@ -52,11 +52,12 @@ pub(super) struct Service {
     guard: Option<Guard>,
     access: AccessOptions,
     reload: mpsc::Sender<ReloadRequest>,
-    /// When each warning was last logged. Those about API v1 go by route, and by whether it was a POST.
+    /// When each kind of warning was last logged. For warnings about API v1, the key is the route and whether the
+    /// method was POST.
     warned_at: Mutex<HashMap<(&'static str, bool), Instant>>,
 }
 
-/// What the web configuration file demands of requests.
+/// Enforces the web configuration file's logins and rate limit.
 struct Guard {
     file: Arc<WebFile>,
     passwords: Passwords,
@@ -64,7 +65,7 @@ struct Guard {
     has_tls: bool,
 }
 
-/// An extension of requests: the other end of the connection.
+/// A request extension with the remote IP address of the connection.
 #[derive(Clone, Copy)]
 struct Sender(IpAddr);
 
@@ -101,8 +102,8 @@ impl Service {
         }
     }
 
-    /// The response, if it needs neither waiting nor the web configuration file nor a trace. Most requests are probes;
-    /// this way they cost no future.
+    /// The fast path: returns the response to `request` if it needs no waiting, no web configuration file and no
+    /// tracing. Otherwise returns `None`. Most requests are health probes, which thus cost no future.
     pub fn at_once<B>(&self, request: &Request<B>) -> Option<Answer> {
         if self.guard.is_some() || self.api.tracer.is_on() {
             return None;
@@ -118,7 +119,8 @@ impl Service {
         }
     }
 
-    /// Tells [`Service::answer`] where the request comes from, if that matters.
+    /// Stores the remote address `from` in `request` for [`Service::answer`]. It is needed only if a trusted proxy is
+    /// configured.
     pub fn note_sender<B>(&self, request: &mut Request<B>, from: IpAddr) {
         if self.access.proxy.is_some() {
             request.extensions_mut().insert(Sender(from));
@@ -129,7 +131,7 @@ impl Service {
     where
         B: HttpBody<Data = Bytes>,
     {
-        // A question about the server itself. Go answers it before any login.
+        // `OPTIONS *` is about the server as a whole. Go answers it before any login.
         if request.method() == Method::OPTIONS && request.uri().path() == "*" {
             return pages::empty_ok();
         }
@@ -167,7 +169,7 @@ impl Service {
         answer
     }
 
-    /// Applies the web configuration file and the rights of users, if there are any.
+    /// Handles `request` after the checks of the web configuration file and of user rights, where those are configured.
     async fn admitted<B>(&self, request: Request<B>) -> Answer
     where
         B: HttpBody<Data = Bytes>,
@@ -224,7 +226,7 @@ impl Service {
         is_due
     }
 
-    /// Finds out who sent the request, and refuses it unless they may make it.
+    /// Identifies the user of `request`, and handles it only if that user has the required permission.
     async fn authorized<B>(&self, mut request: Request<B>, login: (Option<String>, Role)) -> Answer
     where
         B: HttpBody<Data = Bytes>,
@@ -254,7 +256,8 @@ impl Service {
         self.limited(request).await
     }
 
-    /// The response to a request that its sender may not make. Logs the refusals that an operator must know of.
+    /// Returns the 403 response to a request that its client may not make. Logs the refusals that an operator must know
+    /// of.
     fn forbidden(&self, method: &Method, path: &str, need: Need, role: Role, text: &str) -> Answer {
         let is_unnamed = matches!(role, Role::Unnamed | Role::UnnamedSender);
         if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {
@@ -270,7 +273,8 @@ impl Service {
         }
     }
 
-    /// The sender loses all its alerts, and only its own log would say so.
+    /// Counts and logs a forbidden post of alerts. Its sender loses all its alerts, and otherwise only the sender's own
+    /// log would say so.
     fn note_turned_away(&self, reason: &str) {
         self.metrics.alert_posts_forbidden_total.inc();
         self.metrics.alert_posts_forbidden_timestamp_seconds.set(self.clock.now().timestamp());
@@ -282,7 +286,7 @@ impl Service {
         }
     }
 
-    /// Applies the limits of concurrency and time.
+    /// Handles `request` within the GET concurrency limit and the request timeout.
     async fn limited<B>(&self, request: Request<B>) -> Answer
     where
         B: HttpBody<Data = Bytes>,
@@ -308,7 +312,8 @@ impl Service {
         answer
     }
 
-    /// A permit for requests that need one, or the error text for the client.
+    /// Takes a concurrency permit for a GET request, or returns the error text for the client. Probes and other methods
+    /// need no permit and get `None`.
     fn permit(&self, method: &Method, page: Option<Page>) -> Result<Option<GetPermit>, String> {
         if method == Method::GET && !page.is_some_and(is_probe) { self.gets.enter().map(Some) } else { Ok(None) }
     }
@@ -321,7 +326,8 @@ impl Service {
         let method = request.method().clone();
         let uri = request.uri().clone();
 
-        // Large futures are boxed, because this one is moved several times before it runs.
+        // The handlers' large futures are boxed, because the future of this function is moved several times before it
+        // runs.
         match self.routes.target(&method, uri.path()) {
             Target::Api(path) => {
                 let answer = Box::pin(self.api.handle(path, uri.path(), request)).await;
@@ -358,7 +364,7 @@ impl Service {
         }
     }
 
-    /// A page that needs no waiting; `None` for a reload.
+    /// Serves one of the server's own pages. Returns `None` for a permitted reload, which the caller has to await.
     fn page(
         &self,
         page: Page,
@@ -393,7 +399,8 @@ impl Service {
         Some(self.observed_with_size(label, method, started, answer))
     }
 
-    /// A sender that posts here loses all its alerts, and often does not say so.
+    /// Logs a request to the removed API v1, at most once a minute for each route. A sender that posts there loses all
+    /// its alerts, and often does not report it.
     fn log_v1(&self, method: &Method, label: &'static str) {
         if self.is_warning_due((label, method == Method::POST)) {
             tracing::warn!(path = format!("/api/v1{label}"), %method,
@@ -420,7 +427,7 @@ impl Service {
         }
     }
 
-    /// Records size and duration.
+    /// Records the response size and the request duration in the metrics.
     fn observed_with_size(&self, label: &'static str, method: &Method, started: Instant, answer: Answer) -> Answer {
         let size = answer.body().known_len().unwrap_or_default();
         let sizes = self.metrics.http_response_size_bytes.with_label_values(&[label, method_label(method)]);
@@ -428,7 +435,8 @@ impl Service {
         self.observed(label, method, started, answer)
     }
 
-    /// Records the duration when the response is complete, which for a generated body is when it has been sent.
+    /// Records the request duration in the metrics. For a generated body, the duration ends only when the body has been
+    /// sent.
     fn observed(&self, handler: &'static str, method: &Method, started: Instant, mut answer: Answer) -> Answer {
         let status = answer.status();
         let labels = [handler, method_label(method), status.as_str()];
@@ -443,7 +451,7 @@ impl Service {
     }
 }
 
-/// Probes need neither a permit nor (by default) a login.
+/// Returns whether `page` is a health or readiness probe. Probes need no concurrency permit, and by default no login.
 fn is_probe(page: Page) -> bool {
     matches!(page, Page::Healthy | Page::Ready)
 }
@@ -457,7 +465,8 @@ impl<F: Fn()> Drop for OnDrop<F> {
     }
 }
 
-/// The label `method`. Unknown methods share one, so that clients cannot create series.
+/// Returns the value of the metric label `method`. Unknown methods share one value, so that clients cannot create
+/// series.
 pub(super) fn method_label(method: &Method) -> &'static str {
     match *method {
         Method::GET => "get",
@@ -473,7 +482,8 @@ pub(super) fn method_label(method: &Method) -> &'static str {
     }
 }
 
-/// For a response to HEAD. Over HTTP/2 hyper would send the body, which is a protocol error.
+/// Removes the body from a response to HEAD, and keeps its `Content-Length`. Over HTTP/2 hyper would send the body,
+/// which is a protocol error.
 fn remove_body(answer: &mut Answer) {
     if let Some(length) = answer.body().known_len().filter(|length| *length > 0) {
         answer.headers_mut().insert(header::CONTENT_LENGTH, length.into());
@@ -487,7 +497,7 @@ fn unauthorized() -> Answer {
     answer
 }
 
-/// The web configuration file, and its settings at start.
+/// The opened web configuration file, and the settings that it had when the server started.
 pub(super) type OpenFile = (Arc<WebFile>, Arc<Settings>);
 
 /// Opens and checks the web configuration file.

@@ -73,7 +73,7 @@ async fn probes_are_answered_and_counted() {
     );
 }
 
-/// As with a file system that is frozen for a backup.
+/// Writes block like this when a file system is frozen for a backup.
 #[tokio::test]
 async fn requests_are_answered_while_writes_to_disk_block() {
     let disk = MemoryDisk::new();
@@ -398,8 +398,8 @@ fn write_identity(dir: &Path, identity: &Identity) {
     fs::write(dir.join("key.pem"), &identity.key).unwrap();
 }
 
-/// Sends a request over TLS, trusting `server` and with the certificate of `client`. Returns the response, or the
-/// error.
+/// Sends a request over TLS, trusting the certificate of `server` and presenting that of `client`. Returns the
+/// response, `h2` if HTTP/2 was negotiated, or the error.
 async fn over_tls(
     address: SocketAddr,
     server: &Identity,

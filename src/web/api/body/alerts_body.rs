@@ -1,8 +1,8 @@
-//! Parses the body of `POST /alerts` into [`Posted`] alerts, which borrow from it.
+//! Parses the body of `POST /alerts` into [`Posted`] alerts, which borrow from the body.
 //!
 //! There are three checks, as in Alertmanager:
 //! 1. JSON and types: 400, no alert is accepted.
-//! 2. The schema: 422, no alert is accepted. Invalid links are an exception: the alerts are accepted without them.
+//! 2. The schema: 422, no alert is accepted. Alerts with an invalid `generatorURL` are still accepted, without it.
 //! 3. Labels and times of each alert: 400 with all errors, valid alerts are accepted.
 
 use std::{borrow::Cow, time::Duration};
@@ -29,13 +29,14 @@ use crate::{
 
 pub type Pairs<'a> = Vec<(Cow<'a, str>, Cow<'a, str>)>;
 
-/// An end older than this suggests a wrong clock, because Prometheus repeats an end for 15 minutes only.
+/// An `endsAt` that is further in the past than this suggests that the sender's clock is wrong, because Prometheus
+/// resends a resolved alert for only 15 minutes.
 const LONG_AGO: TimeDelta = TimeDelta::minutes(30);
 
 /// The expected number of labels of an alert, for which memory is reserved.
 const PAIRS_EXPECTED: usize = 12;
 
-/// Parsed alerts take many times the memory of their text, so there are no more at once.
+/// The maximum number of parsed alerts that are held at once. They take many times the memory of their JSON text.
 const BATCH_MAX: usize = 2048;
 
 /// An alert as posted, with the right types but without defaults.
@@ -47,7 +48,7 @@ pub struct Draft<'a> {
     starts_at: Option<Time>,
     ends_at: Option<Time>,
     zones: Zones,
-    /// Whether it has `"status": "resolved"`, which the API ignores but some senders expect to work.
+    /// Whether the alert has `"status": "resolved"`, which the API ignores but some senders expect to work.
     says_resolved: bool,
 }
 
@@ -60,8 +61,9 @@ impl Draft<'_> {
     }
 }
 
-/// Parses the body and checks it against the schema. If that succeeds, passes the alerts to `take`, [`BATCH_MAX`] at a
-/// time. Returns the error about invalid links, which have been removed from the alerts.
+/// Parses the body `text` and checks it against the schema. If that succeeds, passes the alerts to `take` in batches of
+/// at most [`BATCH_MAX`]. An invalid `generatorURL` is removed from its alert, and the first such error is returned
+/// inside `Ok`.
 pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<Option<Fault>, Fault> {
     if Reader::is_blank(text) {
         return Err(Fault::required("alerts", "body"));
@@ -77,7 +79,7 @@ pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<O
         }
     };
 
-    // A long list is read twice, since an error at its end refuses all of it.
+    // A list of more than one batch is parsed twice, because an error at its end must reject the earlier batches too.
     let mut is_long = false;
     let checked = parse(&mut |_| is_long = true)?;
     let (last, bad_link) = if is_long { parse(take)? } else { checked };
@@ -99,7 +101,7 @@ struct List<'a> {
 }
 
 impl<'a> List<'a> {
-    /// Passes full batches to `take`, and keeps the last.
+    /// Parses the array of alerts. Full batches go to `take`, and the last batch stays in `drafts`.
     fn read(&mut self, reader: &mut Reader<'a>, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<(), SyntaxError> {
         match reader.kind()? {
             Kind::Null => reader.skip(),
@@ -138,7 +140,7 @@ impl<'a> List<'a> {
         let mut draft = element.draft;
         self.type_error = element.times_error.or(element.labels_error).map(|error| draft.with_alert(index, &error));
         if self.schema.is_none() {
-            // The alerts of one rule have one link.
+            // Alerts of one rule share their `generatorURL`, so a repeated URL is not checked again.
             let is_checked = self.drafts.last().is_some_and(|last| last.generator_url == draft.generator_url);
             let bad_link = if is_checked { None } else { draft.drop_bad_link(index) };
             match draft.check_schema(index) {
@@ -151,7 +153,7 @@ impl<'a> List<'a> {
     }
 }
 
-/// Go's name for the type of an element, as in its errors.
+/// Go's name for the type of one posted alert, as it appears in Alertmanager's errors.
 const ELEMENT: &str = "Go value of type struct { Annotations models.LabelSet \"json:\\\"annotations,omitempty\\\"\"; \
     EndsAt strfmt.DateTime \"json:\\\"endsAt,omitempty\\\"\"; StartsAt strfmt.DateTime \"json:\\\"startsAt,omitempty\\\"\" }";
 
@@ -159,8 +161,10 @@ pub fn cannot(kind: Kind, into: &str) -> String {
     format!("json: cannot unmarshal {} into {into}", kind.name())
 }
 
-/// Alertmanager decodes an element twice: annotations and times first, then the rest. So errors in the former take
-/// precedence, wherever they are.
+/// One alert of the array while it is parsed, with its first type errors.
+///
+/// Alertmanager decodes an alert in two passes: annotations and times first, then the rest. So `times_error` takes
+/// precedence over `labels_error`, whatever the order of the keys.
 #[derive(Default)]
 struct Element<'a> {
     draft: Draft<'a>,
@@ -195,18 +199,19 @@ impl<'a> Element<'a> {
     }
 }
 
-/// Keeps the first error.
+/// Stores the error of `result` in `error`, unless that already holds one.
 pub fn keep(error: &mut Option<String>, result: Result<(), String>) {
     if let Err(message) = result {
         error.get_or_insert(message);
     }
 }
 
-/// The outer error is malformed JSON. The inner one is a value of the wrong type, which has been consumed.
+/// The result of reading a JSON value of an expected type. The outer error means malformed JSON. The inner error means
+/// a value of the wrong type, which has been skipped.
 pub type Typed<T> = Result<Result<T, String>, SyntaxError>;
 
-/// Reads an object of strings. If the key occurs twice in the parent, the second object adds to the first; null removes
-/// all, as in Go.
+/// Reads a JSON object of strings into `map`. As in Go, the pairs are added to those of an earlier occurrence of the
+/// same key, and null clears `map`. `field_path` names the field in errors.
 pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs<'a>>) -> Typed<()> {
     match reader.kind()? {
         Kind::Null => {
@@ -244,7 +249,7 @@ pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs
     }
 }
 
-/// Reads a time; null changes nothing.
+/// Reads a timestamp into `time`. A JSON null leaves `time` unchanged.
 pub fn read_time(reader: &mut Reader<'_>, time: &mut Option<Time>) -> Typed<()> {
     read_zoned_time(reader, time, &mut Zone::default())
 }
@@ -282,7 +287,7 @@ fn read_url<'a>(reader: &mut Reader<'a>, url: &mut Cow<'a, str>) -> Typed<()> {
 }
 
 impl<'a> Draft<'a> {
-    /// Removes an invalid link and returns the error.
+    /// Clears an invalid `generatorURL` and returns the error about it. `index` is the alert's position in the request.
     fn drop_bad_link(&mut self, index: usize) -> Option<Fault> {
         let url = &*self.generator_url;
         if url.is_empty() || is_request_uri(url) {
@@ -294,7 +299,8 @@ impl<'a> Draft<'a> {
         Some(Fault::new(601, message))
     }
 
-    /// A warning if the alert is probably not what its sender meant.
+    /// Returns a warning if the alert is probably not what its sender meant: it says "resolved" without an `endsAt`, or
+    /// it ended long ago.
     pub fn warning(&self, now: Time) -> Option<String> {
         let name = || self.labels.iter().flatten().find(|(name, _)| name == "alertname").map_or("", |(_, name)| name);
         match self.ends_at.filter(|end| !is_go_zero(*end)) {
@@ -313,7 +319,7 @@ impl<'a> Draft<'a> {
         if self.labels.is_none() { Err(Fault::required(&format!("{index}.labels"), "body")) } else { Ok(()) }
     }
 
-    /// Adds defaults for missing values. Go's zero time counts as missing.
+    /// Turns the draft into a [`Posted`] alert, with defaults for missing values. Go's zero time counts as missing.
     pub fn complete(self, now: Time, resolve_timeout: Duration) -> Posted<'a> {
         let mut labels = self.labels.unwrap_or_default();
         labels.retain(|(_, value)| !value.is_empty());
@@ -343,7 +349,7 @@ fn latest_sum(now: Time, duration: Duration) -> Time {
     now.checked_add_signed(delta(duration)).unwrap_or(DateTime::<chrono::Utc>::MAX_UTC)
 }
 
-/// Checks labels and times of an alert.
+/// Checks the times, label names and annotation names of `posted`. The error is Alertmanager's message.
 pub fn check(posted: &Posted<'_>, mode: ParseMode) -> Result<(), String> {
     if posted.ends_at < posted.starts_at {
         return Err("start time must be before end time".into());
@@ -356,7 +362,7 @@ pub fn check(posted: &Posted<'_>, mode: ParseMode) -> Result<(), String> {
     check_names(&posted.annotations, mode).map_err(|name| format!("invalid annotations: invalid name {}", quote(name)))
 }
 
-/// Returns the first invalid name.
+/// Checks the names in `pairs`. The error is the first invalid name.
 fn check_names<'p>(pairs: &'p Pairs<'_>, mode: ParseMode) -> Result<(), &'p str> {
     let bad = pairs.iter().find(|(name, _)| !valid_label_name(mode, name));
     bad.map_or(Ok(()), |(name, _)| Err(name))

@@ -1,8 +1,9 @@
-//! Go's error text for an invalid time. It is that of the last format that Alertmanager tries, a date.
+//! Go's error text for an invalid timestamp. Alertmanager tries several formats and reports the error of the last one,
+//! a plain date.
 
 use crate::go::text::quote;
 
-/// The error for a text that [`crate::go::text::parse_time`] rejected.
+/// Returns Go's error message for a `text` that [`crate::go::text::parse_time`] has rejected.
 pub fn parse_error(text: &str) -> String {
     let shown = quote(text);
     let mut rest = text;
@@ -29,7 +30,7 @@ pub fn parse_error(text: &str) -> String {
     format!("parsing time {shown}: extra text: {}", quote(rest))
 }
 
-/// The rest of `text` after a number of `width` digits.
+/// Returns the rest of `text` after `width` leading digits, or `None` if it does not start with that many.
 fn number(text: &str, width: usize) -> Option<&str> {
     let (digits, rest) = text.split_at_checked(width)?;
     digits.bytes().all(|byte| byte.is_ascii_digit()).then_some(rest)

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use crate::go::text::quote;
 
-/// Limit of nesting. Go's is 10,000, but valid bodies of this API nest at most three deep.
+/// The maximum nesting depth. Go allows 10,000, but valid bodies of this API nest at most three deep.
 const DEPTH_MAX: u32 = 500;
 
 /// The text is not valid JSON.
@@ -17,7 +17,7 @@ pub struct SyntaxError(String);
 
 type Read<T> = Result<T, SyntaxError>;
 
-/// The kind of a value.
+/// The type of a JSON value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Null,
@@ -29,7 +29,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The name in Go's errors.
+    /// Returns the name of the type as it appears in Go's errors.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Null => "null",
@@ -42,7 +42,7 @@ impl Kind {
     }
 }
 
-/// A position in a JSON text. Text after the first complete value is ignored.
+/// A pull parser over a JSON text. Text after the first complete value is ignored.
 pub struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
         text.bytes().all(is_blank)
     }
 
-    /// The kind of the next value. Does not consume it.
+    /// Returns the type of the next value without consuming it.
     pub fn kind(&mut self) -> Read<Kind> {
         match self.next_byte()? {
             b'n' => Ok(Kind::Null),
@@ -72,7 +72,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Consumes the next value.
+    /// Skips the next value, checking only its syntax.
     pub fn skip(&mut self) -> Read<()> {
         match self.kind()? {
             Kind::Null => self.literal("null"),
@@ -90,7 +90,8 @@ impl<'a> Reader<'a> {
         self.literal(if value { "true" } else { "false" }).map(|()| value)
     }
 
-    /// Reads the next value, which must be an array. `item` gets the index of each item and must consume it.
+    /// Reads the next value, which must be an array. `item` is called with the index of each element, and must consume
+    /// the element.
     pub fn array(&mut self, mut item: impl FnMut(&mut Self, usize) -> Read<()>) -> Read<()> {
         self.enter()?;
         if self.next_byte()? != b']' {
@@ -108,7 +109,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Reads the next value, which must be an object. `field` gets the name of each value and must consume it.
+    /// Reads the next value, which must be an object. `field` is called with each key, and must consume the key's
+    /// value.
     pub fn object(&mut self, mut field: impl FnMut(&mut Self, Cow<'a, str>) -> Read<()>) -> Read<()> {
         self.enter()?;
         if self.next_byte()? != b'}' {
@@ -192,7 +194,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// The character of this UTF-16 unit and, if it is half of a pair, the next one.
+    /// Decodes the UTF-16 code unit `unit`. If it starts a surrogate pair, the following `\u` escape is consumed too. A
+    /// lone surrogate becomes U+FFFD.
     fn character(&mut self, unit: u16) -> char {
         if let Some(character) = char::from_u32(u32::from(unit)) {
             return character;
@@ -300,7 +303,7 @@ impl<'a> Reader<'a> {
         self.text.as_bytes().get(self.at).copied()
     }
 
-    /// The next byte that is not blank. Does not consume it.
+    /// Skips white space, and returns the next byte without consuming it.
     fn next_byte(&mut self) -> Read<u8> {
         while let Some(byte) = self.byte() {
             if !is_blank(byte) {
@@ -315,7 +318,7 @@ impl<'a> Reader<'a> {
         self.text.as_bytes().get(at..).unwrap_or_default()
     }
 
-    /// The error for an unexpected character at the current position.
+    /// Returns the error for an unexpected character at the current position.
     #[cold]
     fn unexpected(&self, context: &str) -> SyntaxError {
         let character = self.text.get(self.at..).and_then(|rest| rest.chars().next()).unwrap_or_default();
@@ -336,7 +339,7 @@ fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\n' | b'\r' | b'\t')
 }
 
-/// The number of bytes before the next quote, backslash or control character. Examines eight bytes at a time.
+/// Returns the number of bytes before the next quote, backslash or control character. Examines eight bytes at a time.
 fn plain_length(bytes: &[u8]) -> usize {
     const ONES: u64 = 0x0101_0101_0101_0101;
     const HIGHS: u64 = 0x8080_8080_8080_8080;
@@ -350,7 +353,7 @@ fn plain_length(bytes: &[u8]) -> usize {
         let controls = word.wrapping_sub(ONES * 0x20) & !word & HIGHS;
         let found = quotes | escapes | controls;
         if found != 0 {
-            // The lowest mark is exact; borrows can only set wrong ones above it.
+            // The lowest set bit is exact. Borrows in the subtractions can only set false bits above it.
             return 8 * index + found.trailing_zeros() as usize / 8;
         }
     }

@@ -4,7 +4,7 @@ use http::{HeaderMap, header};
 
 use crate::web::api::answer::Fault;
 
-/// Requires JSON. Called only for requests with a body.
+/// Checks that `Content-Type` is JSON. Called only for requests with a body.
 pub fn check_content_type(headers: &HeaderMap) -> Result<(), Fault> {
     let Some(value) = headers.get(header::CONTENT_TYPE).filter(|value| !value.is_empty()) else {
         return Err(unsupported("application/octet-stream"));
@@ -46,7 +46,7 @@ fn is_token_byte(byte: u8) -> bool {
     byte.is_ascii_graphic() && !b"()<>@,;:\\\"/[]?=".contains(&byte)
 }
 
-/// Whether the text is like `a=b; c="d"`, or blank.
+/// Returns whether `text` is blank or a valid list of media type parameters, such as `a=b; c="d"`.
 fn are_parameters(text: &str) -> bool {
     text.split(';').map(str::trim).enumerate().all(|(index, parameter)| {
         if parameter.is_empty() {
@@ -64,7 +64,7 @@ fn is_token(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(is_token_byte)
 }
 
-/// Requires a client that accepts JSON. Called only for requests without a body.
+/// Checks that `Accept` is missing or allows JSON. Called only for requests without a body.
 pub fn check_accept(headers: &HeaderMap) -> Result<(), Fault> {
     let mut values = headers.get_all(header::ACCEPT).iter().peekable();
     if values.peek().is_none() || values.any(|value| accepts_json(&String::from_utf8_lossy(value.as_bytes()))) {

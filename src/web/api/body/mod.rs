@@ -1,5 +1,5 @@
-//! Reads request bodies into memory within two limits: the size of one body, and that of all bodies that are being read
-//! or processed. Above the second, requests are refused rather than kept waiting.
+//! Reads request bodies into memory within two limits: the size of one body, and the total size of all bodies that are
+//! being read or processed. When the total is exceeded, requests are refused rather than kept waiting.
 
 pub(super) mod alerts_body;
 pub(super) mod gotime;
@@ -17,17 +17,18 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::answer::Fault;
 use crate::base::metrics::Metrics;
 
-/// What all bodies may take beyond the largest one, so that it does not keep Prometheus's small ones out.
+/// The amount by which the limit for all bodies exceeds the limit for one. It keeps one body of the maximum size from
+/// blocking the small ones of Prometheus.
 const OTHERS_BYTES: usize = 16 << 20;
 
-/// The time for a body to arrive. Prometheus gives up after 10 s.
+/// The time limit for receiving a request body. Prometheus itself gives up after 10 s.
 pub const BODY_TIME: Duration = Duration::from_secs(60);
-/// The unit in which the limit for all bodies is counted.
+/// The number of body bytes that one permit of the semaphore stands for.
 const PIECE_BYTES: usize = 16 << 10;
-/// Memory that is reserved because of a `Content-Length` alone.
+/// The maximum memory that is reserved on the strength of `Content-Length` alone, before the bytes have arrived.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
-/// The memory that is left for request bodies.
+/// Limits the size of each request body, and the memory that all bodies take together.
 #[derive(Debug)]
 pub(super) struct BodyBudget {
     body_bytes_max: usize,
@@ -37,7 +38,7 @@ pub(super) struct BodyBudget {
     too_slow: IntCounter,
 }
 
-/// A body; it counts towards the budget until it is dropped.
+/// A request body in memory. It counts towards the [`BodyBudget`] until it is dropped.
 pub(super) struct ReadBody {
     pub bytes: Bytes,
     _share: Option<OwnedSemaphorePermit>,
@@ -54,7 +55,7 @@ impl BodyBudget {
         }
     }
 
-    /// Reads the whole `body`.
+    /// Reads all of `body` into memory. Fails if it is too large, too slow or malformed, or if the budget is used up.
     pub async fn read<B: Body<Data = Bytes>>(&self, body: B) -> Result<ReadBody, Fault> {
         tokio::time::timeout(BODY_TIME, self.read_all(body)).await.unwrap_or_else(|_| {
             self.too_slow.inc();
@@ -86,7 +87,7 @@ impl BodyBudget {
                 bytes.reserve(expected.clamp(data.len(), RESERVED_BYTES_MAX.max(data.len())));
             }
             self.grow(&mut share, bytes.len() + data.len())?;
-            // Growing by doubling would need half as much again.
+            // Reserve the announced length at once, because growing by doubling would take 50% more memory.
             if bytes.len() + data.len() > bytes.capacity() && expected <= 4 * bytes.len() {
                 bytes.reserve(expected.saturating_sub(bytes.len()));
             }
@@ -101,7 +102,8 @@ impl BodyBudget {
         Fault::new(413, format!("request body is larger than {} bytes (--web.max-request-size)", self.body_bytes_max))
     }
 
-    /// A share for `bytes`; `None` for less than one piece.
+    /// Reserves `bytes` of the budget. Returns `None` if that is less than one permit, and a 503 if the budget is used
+    /// up.
     fn share(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, Fault> {
         let mut share = None;
         self.grow(&mut share, bytes)?;

@@ -1,4 +1,4 @@
-//! Parses the body of `POST /silences`. Checks types (400) and the schema (422); `silence` checks the rest.
+//! Parses the body of `POST /silences`. Checks types (400) and the schema (422); `state::silence` checks the rest.
 
 use std::borrow::Cow;
 
@@ -8,12 +8,12 @@ use super::{
 };
 use crate::{alert::matcher::MatchOp, base::clock::Time, web::api::answer::Fault};
 
-/// A silence as posted: complete, but not checked further.
+/// A posted silence that has all required fields. Their values have not been validated yet.
 #[derive(Debug, PartialEq)]
 pub struct SilenceBody<'a> {
-    /// Empty for a new silence.
+    /// The id of the silence to update. Empty for a new silence.
     pub id: Cow<'a, str>,
-    /// Operator, name, value.
+    /// The operator, label name and value of each matcher.
     pub matchers: Vec<(MatchOp, Cow<'a, str>, Cow<'a, str>)>,
     pub starts_at: Time,
     pub ends_at: Time,
@@ -47,10 +47,10 @@ struct Draft<'a> {
     created_by: Option<Cow<'a, str>>,
     starts_at: Option<Time>,
     ends_at: Option<Time>,
-    /// An inner `None` is a null, at which Alertmanager panics.
+    /// The matchers as posted. An inner `None` is a JSON null, which makes Alertmanager panic.
     matchers: Option<Vec<Option<MatcherDraft<'a>>>>,
     annotations: Option<Pairs<'a>>,
-    /// Alertmanager reads the id first, so its error takes precedence.
+    /// A type error in `id`. It takes precedence over `error`, because Alertmanager reads the id first.
     id_error: Option<String>,
     error: Option<String>,
 }
@@ -93,7 +93,8 @@ impl<'a> Draft<'a> {
         Ok(())
     }
 
-    /// Checks the schema in the order of the keys' names, as Alertmanager does.
+    /// Checks that the required fields are present, and returns the silence. As in Alertmanager, the fields are checked
+    /// in alphabetical order.
     fn complete(self) -> Result<SilenceBody<'a>, Fault> {
         let required = |what: &str| Fault::required(what, "body");
         let comment = self.comment.ok_or_else(|| required("comment"))?;

@@ -79,7 +79,7 @@ fn limit(text: Option<&str>) -> Result<usize, String> {
     number.ok_or_else(|| format!("not a number from 1 to {LIMIT_MAX}"))
 }
 
-/// A time, or how long ago it was.
+/// Parses `text` as a timestamp, or as a duration such as `1h` that is subtracted from `now`.
 fn time_or_age(text: &str, now: Time) -> Result<Time, &'static str> {
     if let Ok(ago) = parse_prometheus_duration(text) {
         return now.checked_sub_signed(delta(ago)).ok_or("too long ago");

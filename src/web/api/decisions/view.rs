@@ -107,7 +107,7 @@ struct AttemptView<'a> {
     error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     kind: Option<&'a str>,
-    /// Shown only together with `kind`.
+    /// Whether the next attempt is left to the next node of the cluster. Present only if `kind` is.
     #[serde(skip_serializing_if = "Option::is_none")]
     handed_over: Option<bool>,
 }
@@ -130,7 +130,7 @@ struct AlertView<'a> {
     muted: Option<MutedView<'a>>,
 }
 
-/// The variant's name becomes a key of the alert.
+/// What mutes an alert. It is flattened, so the variant's name becomes a key in the alert's JSON object.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 enum MutedView<'a> {
