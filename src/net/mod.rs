@@ -1,8 +1,8 @@
 //! Connections to and from other programs.
 //!
-//! [`settings`] has the values that their configuration shares: secrets, URLs, `http_config`. [`tls`] and
-//! [`http_client`] connect with them. `web_file` is the file of `--web.config.file`. [`trace`] records spans, and
-//! [`otlp`] exports them.
+//! [`settings`] has the configuration values that these connections share: secrets, URLs and `http_config`. [`tls`] and
+//! [`http_client`] use them to connect. `web_file` reads `--web.config.file`. [`trace`] records spans, and [`otlp`]
+//! exports them.
 
 pub mod http_client;
 pub mod otlp;

@@ -15,10 +15,10 @@ use crate::net::settings::{BasicAuth, HeaderValueSource, HttpConfig, Secret, Sec
 
 pub(super) enum Auth {
     None,
-    /// Nothing in it comes from a file.
+    /// A header value that is computed once, because no part of it comes from a file.
     Fixed(HeaderValue),
     Basic(BasicAuth),
-    /// Scheme and credentials.
+    /// The scheme, such as `Bearer`, and the credentials of an `authorization` block.
     Scheme(String, SecretSource),
     OAuth2(Box<TokenSource>),
 }
@@ -72,12 +72,14 @@ impl Auth {
         matches!(self, Auth::None)
     }
 
-    /// Only `OAuth2` replaces an `Authorization` header that the integration has set itself.
+    /// Returns whether this authentication replaces an `Authorization` header that the integration has set itself. Only
+    /// `OAuth2` does.
     pub(super) fn replaces_existing(&self) -> bool {
         matches!(self, Auth::OAuth2(_))
     }
 
-    /// The header's value as of now.
+    /// Returns the current value of the `Authorization` header, reading files or fetching a token if needed. `None` if
+    /// no authentication is configured.
     pub(super) async fn header(&self) -> Result<Option<HeaderValue>, Failure> {
         match self {
             Auth::None => Ok(None),
@@ -117,7 +119,8 @@ fn unreadable(what: &'static str) -> impl Fn(SecretError) -> Failure {
     move |error| Failure::new(ErrorKind::Secret, format!("unable to read {what}: {error}"))
 }
 
-/// A header value that logs and compression tables never show.
+/// Converts `text` into a header value that is marked as sensitive, so that it stays out of logs and HTTP/2 compression
+/// tables.
 pub(super) fn sensitive(text: &str) -> Result<HeaderValue, Failure> {
     let mut value = HeaderValue::from_str(text.trim())
         .map_err(|_| Failure::new(ErrorKind::Secret, "net/http: invalid header field value for \"Authorization\""))?;
@@ -125,7 +128,7 @@ pub(super) fn sensitive(text: &str) -> Result<HeaderValue, Failure> {
     Ok(value)
 }
 
-/// `http_headers`.
+/// The additional request headers of `http_headers`.
 #[derive(Default)]
 pub(super) struct CustomHeaders(Vec<(HeaderName, Vec<Source>)>);
 
@@ -157,7 +160,7 @@ impl CustomHeaders {
         self.0.iter().map(|(name, _)| name.clone())
     }
 
-    /// Adds the headers; credentials and cookies only if the host is `trusted`.
+    /// Appends the configured headers to `headers`. Credentials and cookies are added only if the host is `trusted`.
     pub(super) async fn add_to(&self, headers: &mut HeaderMap, trusted: bool) -> Result<(), Failure> {
         for (name, sources) in &self.0 {
             if !trusted && is_sensitive(name) {
@@ -197,7 +200,7 @@ impl Source {
     }
 }
 
-/// Headers that a redirect to another site must not carry along.
+/// Returns whether the header `name` carries credentials, which must not follow a redirect to another site.
 pub(super) fn is_sensitive(name: &HeaderName) -> bool {
     matches!(
         name.as_str(),

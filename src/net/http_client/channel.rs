@@ -32,7 +32,7 @@ pub struct Channel {
 
 struct OpenConnection {
     sender: Sender,
-    /// Generation of the TLS configuration; 0 without TLS.
+    /// The generation of the TLS configuration that the connection was opened with. 0 without TLS.
     tls_generation: u64,
 }
 
@@ -43,10 +43,10 @@ impl fmt::Debug for Channel {
 }
 
 impl Channel {
-    /// `authority` is `host:port`. Nothing is opened yet.
+    /// Creates a channel to `authority`, which is `host:port`, without connecting yet.
     ///
     /// # Errors
-    /// Certificates, keys, proxies or addresses that cannot be used.
+    /// A certificate, key, proxy or address cannot be used.
     pub fn new(
         encrypted: bool,
         authority: &str,
@@ -109,7 +109,8 @@ impl Channel {
         })
     }
 
-    /// The open connection if it is alive and uses the current certificates, else a new one.
+    /// Returns the connection in `open` if it is alive and uses the current certificates. Otherwise replaces it with a
+    /// new one.
     async fn connected<'k>(&self, open: &'k mut Option<OpenConnection>) -> Result<&'k mut OpenConnection, Failure> {
         let tls = if self.target.https { Some(self.connector.tls.current().await?) } else { None };
         let tls_generation = tls.as_ref().map_or(0, |now| now.generation);

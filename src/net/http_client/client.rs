@@ -47,22 +47,23 @@ use crate::{
     },
 };
 
-/// Unread bodies that one client reads at once in the background, to keep their connections.
+/// The maximum number of unwanted response bodies that one client drains at once in the background, so that their
+/// connections can be reused.
 const DRAINS_MAX: usize = 64;
-/// Length of a redirect chain including the first request, as in Go.
+/// The maximum number of requests in a redirect chain, including the first, as in Go.
 pub(super) const REQUESTS_MAX: usize = 10;
-/// How often a request is sent again that an HTTP/2 server has turned away unprocessed.
+/// The maximum number of times that a request is resent after an HTTP/2 server has rejected it unprocessed.
 pub(super) const RESENDS_MAX: usize = 5;
-/// Default limit of a response body.
+/// The number of bytes of a response body that are kept by default.
 const BODY_BYTES_MAX: usize = 64 << 10;
-/// An unwanted body up to this size is read, so that its connection can be reused.
+/// The maximum size of an unwanted response body that is drained, so that its connection can be reused.
 const DRAIN_BYTES_MAX: usize = 1 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// How long to wait for a pooled connection. It never gets ready if the server does not read the rest of the last
-/// request.
+/// How long to wait for a pooled HTTP/1 connection to become ready. It never does if the server does not read the rest
+/// of the previous request.
 const READY_TIME_MAX: Duration = Duration::from_millis(50);
-/// Time limit of a response body. The status usually decides the outcome, so a stalled body must not delay it for long.
-/// It grows for a body that is needed, such as a token.
+/// The time limit for reading a response body. The status usually decides the outcome, so a stalled body must not delay
+/// it for long. For a body that is needed, such as a token, the limit doubles after each timeout.
 const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A client for one `http_config`. Cloning shares its connections.
@@ -92,7 +93,7 @@ impl fmt::Debug for Client {
     }
 }
 
-/// How a target is reached.
+/// How a target is reached: its proxy, its TLS configuration and its key in the connection pool.
 struct Transport<'a> {
     via: Option<&'a Arc<ProxyServer>>,
     tls: Option<CurrentTls>,
@@ -104,22 +105,23 @@ struct UnreadResponse {
     response: http::Response<Incoming>,
     sent_secrets: Vec<HeaderValue>,
     lease: Lease,
-    /// Set if a redirect dropped the request body.
+    /// Where the request ended up, if a redirect dropped its body.
     lost: Option<DroppedBody>,
 }
 
-/// Where a request without its body ended up.
+/// Where a request ended up after a redirect dropped its body.
 struct DroppedBody {
     host: String,
-    /// Not the server that received the body.
+    /// Whether the response came from another server than the one that received the body.
     is_elsewhere: bool,
 }
 
 impl Client {
-    /// `name` labels the dialer metrics: the integration.
+    /// Builds a client from `config`. `name`, usually the integration's, is the `dialer_name` label of its connection
+    /// metrics.
     ///
     /// # Errors
-    /// Certificates, keys, proxies or headers that cannot be used.
+    /// A certificate, key, proxy or header cannot be used.
     pub fn new(config: &HttpConfig, name: &'static str, options: &ClientOptions) -> Result<Self, HttpConfigError> {
         if config.has_secret_ref {
             return Err(HttpConfigError::SecretRef);
@@ -148,20 +150,20 @@ impl Client {
         })))
     }
 
-    /// Sends a request. A response of any status is `Ok`.
+    /// Sends `request`. A response of any status is `Ok`.
     ///
     /// Dropping the future abandons the exchange; whether the request was written is then unknown.
     ///
     /// # Errors
-    /// See [`ErrorKind`].
+    /// No final response arrived. [`ErrorKind`] lists the causes.
     pub async fn send(&self, request: Request) -> Result<Response, HttpError> {
         self.fetch(request, BODY_BYTES_MAX).await
     }
 
-    /// As [`Client::send`], for large responses: up to `body_bytes_max` of the body are kept.
+    /// Like [`Client::send`], but keeps up to `body_bytes_max` bytes of the response body.
     ///
     /// # Errors
-    /// See [`ErrorKind`].
+    /// No final response arrived. [`ErrorKind`] lists the causes.
     pub async fn fetch(&self, request: Request, body_bytes_max: usize) -> Result<Response, HttpError> {
         if let Some(dry_run) = &self.0.dry_run {
             return Err(self.0.describe(&request, dry_run));
@@ -241,7 +243,8 @@ impl Inner {
         }
     }
 
-    /// Follows redirects until the head of the final response. Sets `sent` as soon as anything may have been written.
+    /// Sends the request and follows redirects until the head of the final response has arrived. Sets `sent` as soon as
+    /// anything may have been written.
     async fn exchange(
         &self,
         method: &Method,
@@ -288,13 +291,14 @@ impl Inner {
         Err(Failure::new(ErrorKind::Redirect, format!("stopped after {REQUESTS_MAX} redirects")))
     }
 
-    /// Sends one hop on a pooled or new connection. Also returns the sensitive header values that were sent.
+    /// Sends one request of a redirect chain on a pooled or new connection. Returns the response, the sensitive header
+    /// values that were sent, and the connection.
     async fn send_hop(
         &self,
         hop: &Hop,
         sent: &AtomicBool,
     ) -> Result<(http::Response<Incoming>, Vec<HeaderValue>, Lease), Failure> {
-        // A GET carries no message, and may follow one that was delivered.
+        // A GET is not reported as connecting: it carries no notification, and may follow one that was delivered.
         let prepare = || (hop.method != Method::GET).then(Preparation::begin);
         let mut preparation = prepare();
 
@@ -305,7 +309,7 @@ impl Inner {
         let mut resends = 0;
 
         loop {
-            // In a burst, others may use up the next shared connection too.
+            // After two resends, dial a new connection: in a burst, other requests may use up the next shared one too.
             let mut lease = if resends < 2 {
                 self.lease(&hop.target, &transport).await?
             } else {
@@ -323,7 +327,8 @@ impl Inner {
             awaited.is_answered = outcome.as_ref().err().is_none_or(|error| is_ended_by_server(error.error(), hop));
             drop(awaited);
 
-            // An HTTP/2 server may fail one stream of a sound connection. The pool sees for itself if that has closed.
+            // An HTTP/2 server may fail one stream of a healthy connection. The pool notices by itself if it has
+            // closed.
             waiting.answered = outcome.is_ok() || lease.sender.is_http2();
             drop(waiting);
 
@@ -374,7 +379,7 @@ impl Inner {
         Ok(Transport { via, tls, key })
     }
 
-    /// A connection that is ready for a request: a pooled one if any is alive, else a new one.
+    /// Returns a connection that is ready for a request: a pooled one if any is alive, otherwise a new one.
     async fn lease(&self, target: &Target, transport: &Transport<'_>) -> Result<Lease, Failure> {
         while let Some(mut lease) = self.pool.checkout(&transport.key) {
             // An HTTP/2 connection may just be busy with other requests.
@@ -427,7 +432,8 @@ impl Inner {
         Ok(headers)
     }
 
-    /// Reads the body if it is needed. A failure here only makes the body incomplete.
+    /// Turns `unread` into a [`Response`]. If the body is needed, reads up to `bytes_max` of it before the deadline
+    /// `until`. A failure here only makes the body incomplete.
     async fn finish(
         &self,
         mut unread: UnreadResponse,
@@ -527,9 +533,9 @@ fn sensitive_values(headers: &HeaderMap) -> impl Iterator<Item = HeaderValue> {
 /// How the reading of a body ended.
 enum BodyEnd {
     Complete,
-    /// Too long, or broken.
+    /// The body exceeded the limit, or reading it failed.
     Truncated,
-    /// The connection is closed.
+    /// The connection was closed before the body had properly ended.
     Closed,
 }
 
@@ -563,13 +569,13 @@ fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
     error.source().and_then(|source| source.downcast_ref())
 }
 
-/// Whether an HTTP/2 server has ended this request itself, so that it cannot arrive later.
+/// Returns whether an HTTP/2 server has itself ended the request with `error`, so that the request cannot arrive later.
 fn is_ended_by_server(error: &hyper::Error, hop: &Hop) -> bool {
     http2_source(error).is_some_and(h2::Error::is_remote) || is_unprocessed(error, hop)
 }
 
-/// Whether the server certainly has not acted on this HTTP/2 request (RFC 9113, section 8.7). Servers retire
-/// connections after some requests or some time, and at a reload.
+/// Returns whether `error` proves that the server has not acted on this HTTP/2 request (RFC 9113, section 8.7). That
+/// happens when a server retires a connection, after some requests, after some time or at a reload.
 fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
     match http2_source(error) {
         // h2 reports GOAWAY only for streams after the last one that the server has accepted.
@@ -581,7 +587,7 @@ fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
     }
 }
 
-/// Converts a connection error, using Go's message where there is one.
+/// Converts an `error` of an open connection into a [`Failure`], with Go's message where there is one.
 pub(super) fn connection_failure(error: &hyper::Error) -> Failure {
     let text = if let Some(source) = io_source(error) {
         match alert(source) {

@@ -31,7 +31,7 @@ use super::{
 };
 use crate::net::tls::{self, ServerName, alpn};
 
-/// Limit of a proxy's response to CONNECT.
+/// The maximum size of a proxy's response to CONNECT.
 const PROXY_ANSWER_BYTES_MAX: usize = 16 << 10;
 
 /// A byte stream over TCP, TLS, or TLS within TLS.
@@ -50,13 +50,14 @@ pub(super) struct Connector {
     pub dialer: Dialer,
     pub dials: Dials,
     pub user_agent: HeaderValue,
-    /// `proxy_connect_header`.
+    /// The headers of `proxy_connect_header`, which are sent with each CONNECT request.
     pub tunnel_headers: Vec<(HeaderName, HeaderValue)>,
     pub tls: Arc<TlsSetup>,
 }
 
 impl Connector {
-    /// `tls` is required for an https target or proxy.
+    /// Opens a connection to `target`, through `proxy` if there is one, within the connect time limit. `tls` is
+    /// required if the target or the proxy uses HTTPS.
     pub(super) async fn connect(
         &self,
         target: &Target,
@@ -225,7 +226,7 @@ async fn handshake(
     config.connect(name, io).await.map_err(|error| Failure::new(ErrorKind::Tls, io_text(&error)))
 }
 
-/// Reads up to the empty line and no further, since later bytes belong to the tunnel.
+/// Reads the head of the proxy's response, up to the empty line and no further, since later bytes belong to the tunnel.
 async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
     let mut head = Vec::with_capacity(256);
     while !head.ends_with(b"\r\n\r\n") && !head.ends_with(b"\n\n") {
@@ -237,7 +238,7 @@ async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
     Ok(head)
 }
 
-/// This client's series of the dialer counters, all present from the start.
+/// One client's series of the [`DialMetrics`] counters. All of them are exported from the start.
 #[derive(Clone, Debug)]
 pub(super) struct Dials {
     attempted: IntCounter,

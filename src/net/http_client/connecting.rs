@@ -1,7 +1,9 @@
-//! Lets the owner of a request see that it has not written its message yet, and keep it from doing so.
+//! Lets the caller of a request see that the request is still connecting, and pause it before it writes its message,
+//! the notification itself. The delivery uses this to let a peer send while this node connects slowly.
 //!
-//! All that comes before the message's first byte is connecting: the lookup, TCP, a proxy, TLS, a mail server's
-//! dialogue, and requests for a token.
+//! *Connecting* is everything before the message's first byte: the DNS lookup, TCP, a proxy, TLS, the SMTP dialogue,
+//! and requests for a token. The request marks those steps with a [`Preparation`]. The caller observes them through
+//! [`Connecting`], and pauses the request with a [`Hold`].
 
 use std::sync::{
     Arc,
@@ -14,7 +16,7 @@ tokio::task_local! {
     static WATCHED: Connecting;
 }
 
-/// The owner's view of one request.
+/// A handle with which a caller sees whether its request is still connecting, and can pause it before it sends.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Connecting(Arc<Shared>);
 
@@ -22,21 +24,23 @@ pub(crate) struct Connecting(Arc<Shared>);
 struct Shared {
     is_patient: bool,
     preparations: AtomicUsize,
-    /// A [`Hold`] keeps it locked.
+    /// The lock that the request must pass before it writes its message. A [`Hold`] keeps it locked.
     gate: Arc<Mutex<()>>,
     at_gate: Notify,
 }
 
-/// The request writes no message until this is dropped.
+/// A guard that keeps a request from writing its message until the guard is dropped.
 pub(crate) struct Hold {
     _gate: OwnedMutexGuard<()>,
 }
 
-/// The current request is connecting for as long as this exists. What it sends meanwhile is not the message.
+/// A guard that marks the current task's request as still connecting. What the request sends meanwhile is not the
+/// notification itself.
 pub(crate) struct Preparation(Option<Connecting>);
 
 impl Connecting {
-    /// A patient owner has its own remedy for a slow connection, so the connection gets more time.
+    /// Creates the handle for one request. With `is_patient`, connecting gets more time, because the caller has its own
+    /// remedy for a slow connection: it lets a peer send.
     pub fn new(is_patient: bool) -> Self {
         Connecting(Arc::new(Shared { is_patient, ..Shared::default() }))
     }
@@ -49,13 +53,14 @@ impl Connecting {
         self.0.preparations.load(Ordering::Relaxed) > 0
     }
 
-    /// `None` if the request is not connecting, or is held already.
+    /// Keeps the request from writing its message until the returned guard is dropped. `None` if the request is not
+    /// connecting, or is already held.
     pub fn hold(&self) -> Option<Hold> {
         let gate = self.0.gate.clone().try_lock_owned().ok()?;
         self.is_waiting().then_some(Hold { _gate: gate })
     }
 
-    /// Returns when only a [`Hold`] keeps the request from writing.
+    /// Waits until the request has connected, and only a [`Hold`] keeps it from writing.
     pub async fn ready(&self) {
         self.0.at_gate.notified().await;
     }
@@ -74,13 +79,14 @@ impl Preparation {
         Preparation(request)
     }
 
-    /// Runs requests that only prepare the message, such as one for a token.
+    /// Runs `requests` that only prepare the notification, such as fetching a token, and counts them as connecting.
     pub async fn of<T>(requests: impl Future<Output = T>) -> T {
         let _preparation = Preparation::begin();
         requests.await
     }
 
-    /// Returns when the caller may write. Inside another preparation that is at once.
+    /// Ends the preparation, and waits until no [`Hold`] keeps the request from writing. Inside another preparation it
+    /// returns at once.
     pub async fn finish(self) {
         let Some(request) = self.0.clone() else { return };
         drop(self);

@@ -19,16 +19,16 @@ use super::{
 };
 use crate::base::clock::Clock;
 
-/// How long after its start a lookup's result may be used.
+/// The maximum age of a DNS lookup, from its start, at which its result may still be used.
 const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
 /// Delay before the next address is tried in parallel.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
-/// Addresses of one name that are tried.
+/// The maximum number of addresses of one host name that are tried.
 const ADDRESSES_MAX: usize = 8;
 /// Interval of TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(15);
 
-/// Label `reason` of `net_conntrack_dialer_conn_failed_total`.
+/// Why a TCP connection failed, as the label `reason` of `net_conntrack_dialer_conn_failed_total` shows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DialFailure {
     Resolution,
@@ -64,7 +64,7 @@ impl DialFailure {
 pub(crate) struct Dialer {
     pub limits: ConnectLimits,
     clock: Clock,
-    /// Lookups that are running or outlasted their connection attempt, by host and port.
+    /// The DNS lookups that are running or have outlasted their connection attempt, by host and port.
     lookups: Arc<Mutex<HashMap<(String, u16), Lookup>>>,
 }
 
@@ -97,8 +97,10 @@ impl Dialer {
         race(&addresses).await.map_err(failed)
     }
 
-    /// Joins an earlier lookup of the host, or else runs `resolving`. If the first name server is down, the system asks
-    /// the second after 5 s. That is too late for this attempt, but the next one can use the result.
+    /// Returns the addresses of `host`, from an earlier lookup whose result is unused, or else by running `resolving`.
+    ///
+    /// If the first name server is down, the system asks the second after 5 s. That is too late for the current
+    /// connection attempt, but the next one can use the result.
     async fn look_up(
         &self,
         host: &str,
@@ -147,7 +149,8 @@ fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     pairs.flatten().flatten().take(ADDRESSES_MAX).collect()
 }
 
-/// The first address that answers; else the first error.
+/// Connects to `addresses` with staggered starts, and returns the first connection that succeeds. If all fail, returns
+/// the first error.
 async fn race(addresses: &[SocketAddr]) -> Result<TcpStream, (SocketAddr, io::Error)> {
     let mut waiting = addresses.iter().copied();
     let mut running = FuturesUnordered::new();

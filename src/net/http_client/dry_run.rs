@@ -13,7 +13,7 @@ use http::{HeaderName, HeaderValue};
 use super::{Request, auth::is_sensitive};
 
 const HIDDEN: &str = "<secret>";
-/// Longer bodies are truncated.
+/// The maximum number of body bytes that a description shows.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// Puts clients into dry-run mode. Clones share their state.
@@ -24,10 +24,11 @@ pub struct DryRun {
 }
 
 impl DryRun {
-    /// Stands for a secret in an offline run. It is valid as a URL and as a token.
+    /// The placeholder for a secret from a file in an offline dry run. It is valid as a URL and as a token.
     pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
 
-    /// For another machine than the server: secret files are not read, and no credentials are looked for.
+    /// Creates a dry run for a machine other than the server. Secret files are not read, and no credentials are looked
+    /// up.
     #[must_use]
     pub fn offline() -> Self {
         DryRun { is_offline: true, ..DryRun::default() }
@@ -50,7 +51,8 @@ impl DryRun {
     }
 }
 
-/// The request as it would go out. `added` are headers whose values come from the client's own settings.
+/// Describes `request` as text, with sensitive header values hidden. `added` names the headers that the client would
+/// add from its own settings.
 pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
     let mut text = format!("{} {}\n", request.method, request.url);
     for (name, value) in &request.headers {

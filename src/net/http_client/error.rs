@@ -4,12 +4,12 @@ use std::io;
 
 use http::Method;
 
-/// The client cannot be built from its block.
+/// Why a client cannot be built from its `http_config`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpConfigError {
     #[error("cannot use secret ref without manager")]
     SecretRef,
-    /// Certificates, keys, versions.
+    /// A certificate, a key or the TLS versions cannot be used.
     #[error("{0}")]
     Tls(String),
     #[error("invalid proxy address: {0}")]
@@ -22,14 +22,14 @@ pub enum HttpConfigError {
     OAuth2(String),
 }
 
-/// Where an exchange failed.
+/// The step at which a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
-    /// The URL cannot be used: trying again cannot help.
+    /// The URL is invalid, so a retry cannot help.
     Url,
     /// A file with a secret or certificate cannot be read or used.
     Secret,
-    /// No `OAuth2` token.
+    /// An `OAuth2` token could not be obtained.
     Token,
     Resolve,
     Connect,
@@ -37,21 +37,21 @@ pub enum ErrorKind {
     Tls,
     /// Too many redirects, or an invalid `Location`.
     Redirect,
-    /// The request's own time limit.
+    /// The request's own `timeout` has expired.
     Timeout,
     /// The connection broke, or the response was not HTTP.
     Exchange,
-    /// A dry run: the message describes the request.
+    /// Nothing was sent, because this is a dry run. The error's message describes the request.
     DryRun,
 }
 
-/// A request that got no final response. The text names the method, never the URL.
+/// The error of a request that got no final response. Its text names the method, but never the URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct HttpError {
     pub kind: ErrorKind,
     pub message: String,
-    /// `message` without the method and the redacted URL. Empty for a dry run.
+    /// The cause alone: `message` without the method and the redacted URL. Empty for a dry run.
     pub reason: String,
     /// Whether any part of the request may have reached a server (a redirecting one counts).
     /// If `false`, it certainly has not.
@@ -65,14 +65,14 @@ impl HttpError {
     }
 }
 
-/// `Post` for `POST`.
+/// Returns `method` as Go's errors spell it, such as `Post` for `POST`.
 fn verb(method: &Method) -> String {
     let name = method.as_str();
     let (first, rest) = name.split_at(name.len().min(1));
     format!("{first}{}", rest.to_ascii_lowercase())
 }
 
-/// An [`HttpError`] without the method.
+/// The kind and text of a failure inside the client. It becomes an [`HttpError`] once the method and `sent` are added.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub kind: ErrorKind,
@@ -85,7 +85,7 @@ impl Failure {
     }
 }
 
-/// The system's message for an I/O error, without Rust's additions.
+/// Returns the system's message for `error` as Go prints it, without Rust's `(os error N)`.
 pub(super) fn io_text(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         return "EOF".to_owned();

@@ -1,4 +1,5 @@
-//! One request of a redirect chain: how it is written, and what the next one keeps of it.
+//! A hop is one request of a redirect chain. This module builds the HTTP request of a hop, and decides what the next
+//! hop keeps of it.
 
 use std::sync::Arc;
 
@@ -24,12 +25,13 @@ pub(super) struct Hop {
     pub method: Method,
     pub headers: HeaderMap,
     pub body: Bytes,
-    /// Every hop so far went to the original host or a subdomain, so credentials may be sent.
+    /// Whether credentials may be sent, because every hop so far went to the original host or one of its subdomains.
     pub trusted: bool,
 }
 
 impl Hop {
-    /// The next hop, as Go's client makes it.
+    /// Returns the next hop, to `target`, as Go's client builds it. Credentials are dropped when it leaves the host
+    /// `origin`. Unless `keeps_body` is set, the body is dropped and a POST becomes a GET.
     pub fn follow(self, target: Target, keeps_body: bool, origin: &str) -> Hop {
         let trusted = self.trusted && is_host_or_below(&target.host, origin);
         let mut headers = self.headers;
@@ -90,8 +92,11 @@ impl Hop {
     }
 }
 
-/// Whether the message is still undelivered after a redirect from the last of `visited` to `next`. That holds after a
-/// permanent one, or one that changes only the server. A script that has taken the message may lead back to itself.
+/// Returns whether the request body must be sent again after a redirect with `status` from the last of `visited` to
+/// `next`.
+///
+/// It must after 307, 308 and 301, and after a 302 that changes only the server. A 301 or 302 back to a visited URL is
+/// an exception, because a script that has accepted the notification may redirect to itself.
 pub(super) fn keeps_body(status: u16, visited: &[Target], next: &Target) -> bool {
     let has_same_path = |target: &Target| target.path_and_query == next.path_and_query;
     let leads_back = visited.iter().any(|target| target.is_same_server(next) && has_same_path(target));
@@ -111,7 +116,8 @@ pub(super) fn resolve(current_url: &str, location: &HeaderValue) -> Result<Strin
     joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
 }
 
-/// Google Apps Script accepts the message, then redirects to this host for the script's output.
+/// Returns whether `host` serves the output of Google Apps Script, which accepts a notification and then redirects
+/// there.
 pub(super) fn is_script_output(host: &str) -> bool {
     is_host_or_below(host, "googleusercontent.com")
 }

@@ -23,7 +23,7 @@ use crate::{
 
 const LIFE_SECONDS: i64 = 600;
 
-/// The assertion for one token request. The error text holds nothing of the key.
+/// Builds and signs the JWT for one token request. The error text contains nothing of the key.
 pub(super) fn assertion(
     config: &OAuth2,
     jwt: &OAuth2Jwt,
@@ -61,7 +61,7 @@ fn parse_key(pem: &str) -> Result<PKey<Private>, &'static str> {
     key.filter(|key| key.id() == Id::RSA && key.bits() >= RSA_BITS_MIN).ok_or("key is not a valid RSA private key")
 }
 
-/// Configured claims win over the standard ones.
+/// Returns the claims of the JWT. Configured claims override the standard ones.
 fn claims(config: &OAuth2, jwt: &OAuth2Jwt, now: Time, id: String) -> Value {
     let or = |text: &str, default: &str| if text.is_empty() { default.to_owned() } else { text.to_owned() };
     let mut claims = Map::new();

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 const START: &[u8] = b"HTTP/1.";
 const LENGTH: &[u8] = b"content-length";
-/// As long as `LENGTH`.
+/// The header name that replaces `LENGTH`. It has the same length, so it can be written in place.
 const UNKNOWN: &[u8] = b"x-empty-length";
 
 /// A connection whose response heads are repaired. Requests are not pipelined, so a head always starts a read.

@@ -6,8 +6,9 @@
 //!
 //! This module knows nothing of alerts or notifications.
 //!
-//! [`Client::send`] follows the redirects. For each hop `auth` adds headers, `proxy` selects the proxy, `tls` provides
-//! the current certificates, and `pool` provides an open connection or `connect` opens one.
+//! [`Client::send`] follows the redirects. For each hop (one request of a redirect chain), `auth` adds headers, `proxy`
+//! selects the proxy, `tls` provides the current certificates, and `pool` provides an open connection or `connect`
+//! opens one.
 
 mod auth;
 mod channel;
@@ -55,7 +56,7 @@ pub(crate) use time_limits::{Doubling, Step};
 pub use tls::client_config;
 pub(crate) use unanswered::set_reset_on_close;
 
-/// What all clients of a process share.
+/// The settings and dependencies that all HTTP clients of a process share.
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
     /// The default `User-Agent`, e.g. `Alertmanager/0.33.1`.
@@ -63,29 +64,30 @@ pub struct ClientOptions {
     pub clock: Clock,
     pub random: Random,
     pub dials: DialMetrics,
-    /// For `proxy_from_environment`.
+    /// The process's proxy variables, for clients with `proxy_from_environment`.
     pub proxy_environment: ProxyEnvironment,
     /// If set, clients describe each request instead of sending it.
     pub dry_run: Option<DryRun>,
 }
 
-/// One request. Redirects may turn it into several.
+/// A request to send. Redirects may turn it into several HTTP requests.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub method: Method,
     /// An absolute `http` or `https` URL. Only characters that are invalid in a request line are escaped.
     pub url: String,
-    /// `User-Agent` and `Authorization` given here win over the client's own.
+    /// The request's headers. A `User-Agent` or `Authorization` here takes precedence over the client's own, except
+    /// over an `OAuth2` token.
     pub headers: HeaderMap,
     pub body: Bytes,
-    /// Covers redirects and the response body.
+    /// The time limit for the whole request, including redirects and the response body. `None` sets no overall limit.
     pub timeout: Option<Duration>,
     /// Whether to read the body of a 2xx response. Other bodies are always read, for the error text.
     pub body_wanted: bool,
 }
 
 impl Request {
-    /// A `POST` of JSON. The body of a successful response is ignored.
+    /// Creates a `POST` with the JSON `body`. The body of a successful response is ignored.
     #[must_use]
     pub fn post_json(url: String, body: impl Into<Bytes>) -> Self {
         let mut headers = HeaderMap::with_capacity(4);
@@ -93,7 +95,7 @@ impl Request {
         Request { method: Method::POST, url, headers, body: body.into(), timeout: None, body_wanted: false }
     }
 
-    /// A `GET` whose response body is read.
+    /// Creates a `GET` whose response body is read.
     #[must_use]
     pub fn get(url: String) -> Self {
         Request {
@@ -112,18 +114,20 @@ impl Request {
 pub struct Response {
     pub status: u16,
     pub headers: HeaderMap,
-    /// At most 64 KiB, or the limit given to [`Client::fetch`]; empty if the body was not wanted.
+    /// The first 64 KiB of the body, or as much as [`Client::fetch`] was asked to keep. Empty if the body was not
+    /// wanted.
     pub body: Bytes,
-    /// `false`: the body was longer, broke off, or was not waited for.
+    /// Whether `body` is the whole body. It is not if the body was too long, broke off, or was not waited for.
     pub body_complete: bool,
     /// The sensitive header values of the request, for redacting a response that repeats them.
     pub sent_secrets: Vec<HeaderValue>,
-    /// The host that responded, if a redirect dropped the request body and led to another server or a login page. The
-    /// message then counts as not delivered.
+    /// The host that responded, if a redirect dropped the request body and led to another server or to a login page.
+    /// The notification then counts as not delivered.
     pub lost_at: Option<String>,
 }
 
-/// `net_conntrack_dialer_conn_*_total`: label `dialer_name`, and `reason` on `failed`.
+/// The counters `net_conntrack_dialer_conn_*_total` of outgoing connections. All have the label `dialer_name`, and
+/// `failed` also has `reason`.
 #[derive(Clone, Debug)]
 pub struct DialMetrics {
     pub attempted: IntCounterVec,
@@ -133,10 +137,10 @@ pub struct DialMetrics {
 }
 
 impl DialMetrics {
-    /// Unregistered counters, for tools and tests.
+    /// Creates counters that are in no registry, for tools and tests.
     ///
     /// # Errors
-    /// None in practice: the names are constant and valid.
+    /// Never in practice, because the metric names are constant and valid.
     pub fn unregistered() -> Result<Self, prometheus::Error> {
         let vec = |name: &str, labels: &[&str]| IntCounterVec::new(Opts::new(name, "Outgoing connections."), labels);
         Ok(DialMetrics {

@@ -1,8 +1,8 @@
 //! `OAuth2` tokens: client credentials (RFC 6749 4.4) and JWT bearer (RFC 7523), fetched when needed and kept until
 //! shortly before they expire (tests/alertmanager/http-client.md).
 //!
-//! Whether a server wants the client's secret in a Basic header or in the form is found out by trying, header
-//! first, and remembered. One request at a time fetches; others wait for its token.
+//! A token server wants the client's secret either in a Basic header or in the form. The header is tried first, and
+//! what worked is remembered. Only one request at a time fetches a token, and the others wait for it.
 
 use std::{fmt, time::Duration};
 
@@ -26,9 +26,9 @@ use crate::{
     net::settings::{HttpConfig, OAuth2, OAuth2Jwt},
 };
 
-/// A token is replaced this long before it expires.
+/// The time before its expiry at which a token is replaced.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(10);
-/// Limit of a token server's error text.
+/// The maximum number of bytes of a token server's response that an error quotes.
 const ERROR_BYTES_MAX: usize = 300;
 
 pub(crate) struct TokenSource {
@@ -41,13 +41,14 @@ pub(crate) struct TokenSource {
 #[derive(Default)]
 struct State {
     token: Option<Token>,
-    /// `Some` once a request has succeeded: whether the secret goes into the header.
+    /// Whether the token server wants the secret in the header rather than in the form. `None` until a token request
+    /// has succeeded.
     secret_in_header: Option<bool>,
 }
 
 struct Token {
     header: HeaderValue,
-    /// The token is discarded when the secret changes.
+    /// The secret that the token was fetched with. The token is discarded when the secret changes.
     secret: String,
     valid_until: Option<Instant>,
 }
@@ -59,10 +60,10 @@ impl fmt::Debug for TokenSource {
 }
 
 impl TokenSource {
-    /// `name` labels the dialer metrics.
+    /// Creates a token source for `config`. `name` is the `dialer_name` label of its connection metrics.
     ///
     /// # Errors
-    /// TLS or proxy settings that cannot be used.
+    /// The TLS or proxy settings cannot be used.
     pub(crate) fn new(config: &OAuth2, name: &'static str, options: &ClientOptions) -> Result<Self, HttpConfigError> {
         let transport = HttpConfig {
             basic_auth: None,
@@ -79,7 +80,7 @@ impl TokenSource {
         Ok(TokenSource { config: config.clone(), client, options: options.clone(), state: Mutex::default() })
     }
 
-    /// The token alone, for protocols that are not HTTP.
+    /// Returns the access token without its type, for protocols other than HTTP.
     ///
     /// # Errors
     /// The token request failed. The text contains no secret.
@@ -89,7 +90,7 @@ impl TokenSource {
         Ok(text.split_once(' ').map_or(text, |(_, token)| token).to_owned())
     }
 
-    /// `<type> <token>`.
+    /// Returns the `Authorization` value `<type> <token>`. It fetches a new token unless the cached one is still valid.
     pub(super) async fn header(&self) -> Result<HeaderValue, Failure> {
         let secret = self.secret().await?;
         let mut state = self.state.lock().await;
@@ -115,7 +116,7 @@ impl TokenSource {
         self.state.lock().await.token = None;
     }
 
-    /// The client's secret, or the key that signs assertions.
+    /// Reads the client's secret, or for the JWT grant the key that signs the assertions.
     async fn secret(&self) -> Result<String, Failure> {
         let (source, what) = match &self.config.jwt {
             Some(jwt) => (jwt.key.as_ref(), "oauth2 client certificate key"),
@@ -182,7 +183,8 @@ impl TokenSource {
             .finish())
     }
 
-    /// Requests a token. Some servers refuse with status 200.
+    /// Posts `form` to the token server and parses the token. An `error` field without a token counts as a refusal,
+    /// because some servers refuse with status 200.
     async fn fetch(&self, form: String, secret: &str, secret_in_header: bool) -> Result<Token, Failure> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));
@@ -212,7 +214,8 @@ impl TokenSource {
         parse_token(&answer, secret, self.options.clock.monotonic())
     }
 
-    /// Both parts are escaped as in a form before they are joined (RFC 6749 2.3.1).
+    /// Returns the Basic header for the client id and `secret`. Both are form-encoded before they are joined (RFC 6749
+    /// 2.3.1).
     fn basic_header(&self, secret: &str) -> Result<HeaderValue, Failure> {
         let pair = format!("{}:{}", query_escape(&self.config.client_id), query_escape(secret));
         sensitive(&format!("Basic {}", STANDARD.encode(pair)))
@@ -240,13 +243,14 @@ impl Answer {
         })
     }
 
-    /// As in Go, the case of a name does not matter.
+    /// Returns the value of the field `name`, or an empty string if it is missing. As in Go, the case of the name does
+    /// not matter.
     fn get(&self, name: &str) -> &str {
         self.0.iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or("", |(_, value)| value)
     }
 }
 
-/// The token server's error, with the secret redacted.
+/// Returns the token server's error as text, with `secret` redacted.
 fn refusal_text(response: &Response, answer: &Answer, secret: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
     let text = match (answer.get("error"), answer.get("error_description")) {

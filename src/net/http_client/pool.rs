@@ -31,25 +31,25 @@ use super::{
 use crate::base::clock::Clock;
 
 const IDLE_TIME_MAX: Duration = Duration::from_mins(5);
-/// Idle connections of one client, over all hosts.
+/// The maximum number of idle connections of one client, over all hosts.
 const IDLE_COUNT_MAX: usize = 64;
 const REAP_EVERY: Duration = Duration::from_mins(1);
-/// HTTP/2 connections are probed after a minute of silence, as Go's are.
+/// The idle time after which an HTTP/2 connection is pinged, as in Go.
 const HTTP2_PING_AFTER: Duration = Duration::from_mins(1);
 const HTTP2_PONG_WITHIN: Duration = Duration::from_secs(15);
-/// Limits of a response head. They are generous because gateways add many headers, and an unreadable response makes a
-/// delivered notification be sent again.
+/// The maximum number of headers in a response. This limit and `HEAD_BYTES_MAX` are generous because gateways add many
+/// headers, and an unreadable response makes a delivered notification be sent again.
 const HEADERS_MAX: usize = 1000;
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
-/// Which requests a connection can carry.
+/// The pool's key for a connection. Requests with equal keys can use the same connection.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Key {
     https: bool,
     host: String,
     port: u16,
     via: Option<Arc<ProxyServer>>,
-    /// Generation of the TLS configuration; 0 without TLS.
+    /// The generation of the TLS configuration that the connection was opened with. 0 without TLS.
     tls_generation: u64,
 }
 
@@ -110,7 +110,7 @@ impl Sender {
         }
     }
 
-    /// An error that gives the request back means that nothing of it was written.
+    /// Sends `request` and waits for the response head. If the error hands the request back, nothing of it was written.
     #[allow(clippy::result_large_err, reason = "hyper's own type; taken apart by the only caller")]
     pub(super) async fn try_send(
         &mut self,
@@ -130,16 +130,17 @@ impl Sender {
     }
 }
 
-/// A connection in use.
+/// A connection that is checked out for one request.
 pub(super) struct Lease {
     pub key: Key,
     pub sender: Sender,
     pub unanswered: Arc<Unanswered>,
-    /// It may have died unnoticed since it was last used.
+    /// Whether the connection came from the pool, in which case it may have died unnoticed since its last use.
     pub reused: bool,
 }
 
-/// Guards a request in flight. If the request gets no answer or is cancelled, the next one gets a new connection.
+/// A guard for a request in flight. If it is dropped while `answered` is false, the pooled connections for `key` are
+/// discarded, so that the next request opens a new one.
 pub(super) struct InFlight<'a> {
     pub pool: &'a Pool,
     pub key: &'a Key,
@@ -170,7 +171,8 @@ impl Idle {
 
 #[derive(Default)]
 struct State {
-    /// HTTP/1, longest idle first; HTTP/2, one for each key, while in use too.
+    /// The idle HTTP/1 connections, longest idle first, and one HTTP/2 connection per key, which stays here while it is
+    /// in use.
     idle: Vec<Idle>,
     reaping: bool,
 }
@@ -185,7 +187,7 @@ impl Pool {
         Arc::new(Pool { clock, state: Mutex::default() })
     }
 
-    /// The most recently used connection for `key` that is not known to be closed.
+    /// Checks out the most recently used connection for `key` that is not known to be closed.
     pub(super) fn checkout(&self, key: &Key) -> Option<Lease> {
         let now = self.clock.monotonic();
         let mut state = self.lock();
@@ -211,7 +213,7 @@ impl Pool {
         }
     }
 
-    /// Returns an HTTP/1 connection whose response has been read, or adds a new HTTP/2 connection.
+    /// Puts a connection into the pool: an HTTP/1 connection whose response has been read, or a new HTTP/2 connection.
     pub(super) fn give_back(self: &Arc<Self>, lease: Lease) {
         let Lease { key, sender, unanswered, reused } = lease;
         if sender.is_closed() || unanswered.has_given_up() || (sender.is_http2() && reused) {
@@ -242,8 +244,10 @@ impl Pool {
         }
     }
 
-    /// What has killed one connection unnoticed, such as a firewall's failover, has probably killed the others too, and
-    /// each of them would cost an attempt. Requests in flight keep their connections.
+    /// Discards the pooled connections for `key`. Requests in flight keep theirs.
+    ///
+    /// Whatever has killed one connection unnoticed, such as a firewall's failover, has probably killed the others too,
+    /// and each of them would cost a failed attempt.
     fn forget(&self, key: &Key) {
         self.lock().idle.retain(|idle| idle.key != *key);
     }
@@ -267,7 +271,7 @@ impl Pool {
     }
 }
 
-/// Runs while there are idle connections, and no longer than the pool.
+/// Periodically removes closed and expired connections from `pool`. Ends when the pool is empty or dropped.
 async fn reap(pool: Weak<Pool>) {
     loop {
         tokio::time::sleep(REAP_EVERY).await;

@@ -16,17 +16,18 @@ use super::{
 };
 use crate::net::settings::ProxyConfig;
 
-/// The proxy variables of a process, read once.
+/// The proxy environment variables of the process, read once.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct ProxyEnvironment {
     pub http_proxy: String,
     pub https_proxy: String,
     pub no_proxy: String,
-    /// `REQUEST_METHOD` is set: under CGI a client could set `HTTP_PROXY`, so it is not trusted.
+    /// Whether `REQUEST_METHOD` is set. Under CGI a client could set `HTTP_PROXY`, so that variable is then not
+    /// trusted.
     pub cgi: bool,
 }
 
-/// Proxy addresses may hold passwords.
+/// Leaves out the proxy addresses, because they may contain passwords.
 impl fmt::Debug for ProxyEnvironment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ProxyEnvironment").field("no_proxy", &self.no_proxy).finish_non_exhaustive()
@@ -34,7 +35,7 @@ impl fmt::Debug for ProxyEnvironment {
 }
 
 impl ProxyEnvironment {
-    /// `HTTP_PROXY`, `HTTPS_PROXY`, `NO_PROXY`, or their lower-case forms.
+    /// Reads `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`, or their lower-case forms, from the environment.
     #[must_use]
     pub fn from_process() -> Self {
         let get = |upper: &str, lower: &str| {
@@ -58,14 +59,14 @@ pub(super) enum ProxyKind {
     Socks5,
 }
 
-/// One proxy.
+/// The protocol, address and credentials of a proxy.
 #[derive(PartialEq, Eq)]
 pub(super) struct ProxyServer {
     pub kind: ProxyKind,
     pub host: String,
     pub port: u16,
     pub user_info: Option<(String, String)>,
-    /// `Proxy-Authorization`, from the user info.
+    /// The `Proxy-Authorization` header, built from `user_info`.
     pub authorization: Option<HeaderValue>,
 }
 
@@ -76,7 +77,7 @@ impl fmt::Debug for ProxyServer {
 }
 
 impl ProxyServer {
-    /// An address without a scheme means `http://`.
+    /// Parses the proxy URL `text`. An address without a scheme means `http://`.
     fn parse(text: &str) -> Result<Self, HttpConfigError> {
         let fail = |why: &str| HttpConfigError::Proxy(why.to_owned());
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
@@ -102,20 +103,21 @@ impl ProxyServer {
     }
 }
 
-/// `Basic …`, marked as sensitive.
+/// Returns the header value for basic authentication as `user`, marked as sensitive.
 pub(super) fn basic(user: &str, password: &str) -> Option<HeaderValue> {
     let mut value = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))).ok()?;
     value.set_sensitive(true);
     Some(value)
 }
 
-/// The rules of one `http_config`.
+/// The proxies of one `http_config`, and the rules for bypassing them.
 #[derive(Debug, Default)]
 pub(super) struct Proxies {
-    /// A malformed variable fails only the requests that would use it.
+    /// The proxy for `http` URLs, if any. A malformed environment variable is kept as an error, so that it fails only
+    /// the requests that would use it.
     http: Option<Result<Arc<ProxyServer>, String>>,
     https: Option<Result<Arc<ProxyServer>, String>>,
-    /// `None`: everything is proxied, loopback too.
+    /// The targets that are reached directly. With `None` everything is proxied, even loopback addresses.
     bypass: Option<NoProxy>,
     cgi: bool,
 }
@@ -129,7 +131,7 @@ impl Proxies {
 
         if config.from_environment {
             let variable = |name: &str, text: &str| {
-                // An env file passes its quotes on.
+                // Quotes are stripped, because an env file passes them on as part of the value.
                 let parsed = parse(text.trim().trim_matches(['"', '\'']))
                     .map_err(|error| format!("the environment variable {name} has an {error}"));
                 parsed
@@ -149,7 +151,7 @@ impl Proxies {
         Ok(Proxies { http: server.clone(), https: server, bypass, cgi: false })
     }
 
-    /// The proxy for this target, if any.
+    /// Returns the proxy for `target`, or `None` if it is reached directly.
     pub(super) fn route(&self, target: &Target) -> Result<Option<&Arc<ProxyServer>>, Failure> {
         let server = if target.https { &self.https } else { &self.http };
         let Some(server) = server else { return Ok(None) };
@@ -180,7 +182,7 @@ struct NoProxy {
 enum Rule {
     Cidr(IpNet),
     Ip(IpAddr, Option<String>),
-    /// Suffix with its leading dot; `exact`: the name without the dot matches too.
+    /// Matches the hosts that end with `suffix`, which starts with a dot. With `exact`, the domain itself matches too.
     Domain {
         suffix: String,
         exact: bool,
@@ -200,7 +202,7 @@ impl NoProxy {
         parsed
     }
 
-    /// Loopback is always matched: such targets are never proxied.
+    /// Returns whether `host` and `port` bypass the proxy. Loopback addresses always do.
     fn matches(&self, host: &str, port: u16) -> bool {
         let host = host.trim().to_ascii_lowercase();
         let ip: Option<IpAddr> = host.parse().ok();
@@ -213,7 +215,7 @@ impl NoProxy {
     }
 }
 
-/// `::ffff:127.0.0.1` counts.
+/// Returns whether `ip` is a loopback address, including an IPv4-mapped one such as `::ffff:127.0.0.1`.
 fn is_loopback(ip: IpAddr) -> bool {
     ip.to_canonical().is_loopback()
 }
@@ -255,7 +257,7 @@ impl Rule {
     }
 }
 
-/// `host:port`, `[v6]:port`, or a lone host, IPv6 included.
+/// Splits a `no_proxy` entry into host and port. It may be `host:port`, `[v6]:port`, or a host or IPv6 address alone.
 fn split_port(item: &str) -> (&str, Option<&str>) {
     if let Some(rest) = item.strip_prefix('[') {
         return match rest.split_once(']') {

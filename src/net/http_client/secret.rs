@@ -8,7 +8,7 @@ use crate::{
     net::settings::{SecretSource, TextSource, encoding},
 };
 
-/// No secret, key or certificate bundle is larger.
+/// The maximum size of a file with a secret, a key or a certificate bundle.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// A file that should hold a secret cannot be read.
@@ -19,7 +19,7 @@ pub struct SecretError {
     pub reason: String,
 }
 
-/// The secret: as configured, or the file's content without surrounding white space.
+/// Returns the secret of `source`: the inline value, or the file's content without surrounding white space.
 ///
 /// # Errors
 /// The file cannot be read, is too large or is not UTF-8.
@@ -30,7 +30,7 @@ pub async fn read_secret(source: &SecretSource) -> Result<String, SecretError> {
     }
 }
 
-/// As [`read_secret`], where the caller may block: when integrations are built.
+/// The blocking form of [`read_secret`], for use while integrations are built.
 ///
 /// # Errors
 /// The file cannot be read, is too large or is not UTF-8.
@@ -41,7 +41,7 @@ pub fn read_secret_now(source: &SecretSource) -> Result<String, SecretError> {
     }
 }
 
-/// The content of a file as it is, off the runtime's threads.
+/// Reads the file at `path` as text, without trimming it. The read runs on the blocking thread pool.
 ///
 /// # Errors
 /// The file cannot be read, is too large or is not UTF-8.
@@ -53,7 +53,7 @@ pub async fn read_text_file(path: &Path) -> Result<String, SecretError> {
     }
 }
 
-/// The same for code that may block.
+/// The blocking form of [`read_text_file`].
 pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
     let invalid = |_| SecretError { path: path.to_owned(), reason: "not valid UTF-8".to_owned() };
     let text = encoding::text_of(read_bytes(path)?).map_err(invalid)?;
@@ -61,7 +61,7 @@ pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
-/// A PEM file, whose comments may have any encoding.
+/// Reads the PEM file at `path`. It need not be UTF-8, because its comments may have any encoding.
 ///
 /// # Errors
 /// The file cannot be read, or is too large.
@@ -79,7 +79,7 @@ fn read_bytes(path: &Path) -> Result<Vec<u8>, SecretError> {
         .ok_or_else(|| fail(format!("larger than {FILE_BYTES_MAX} bytes")))
 }
 
-/// PEM text and where it came from, for error messages: `inline` or `file PATH`.
+/// Reads the PEM text of `source`. Also returns its origin for error messages: `inline` or `file PATH`.
 pub(super) fn read_pem(source: &TextSource) -> (Result<String, SecretError>, String) {
     match source {
         TextSource::Inline(text) => (Ok(text.clone()), "inline".to_owned()),
@@ -87,7 +87,7 @@ pub(super) fn read_pem(source: &TextSource) -> (Result<String, SecretError>, Str
     }
 }
 
-/// As [`read_pem`], for a private key.
+/// Like [`read_pem`], but for a private key.
 pub(super) fn read_key(source: &SecretSource) -> (Result<String, SecretError>, String) {
     match source {
         SecretSource::Inline(text) => (Ok(text.0.as_ref().to_owned()), "inline".to_owned()),

@@ -11,7 +11,7 @@ const NO_AUTHENTICATION: u8 = 0;
 const USER_AND_PASSWORD: u8 = 2;
 const CONNECT: u8 = 1;
 
-/// Has the proxy at the other end of `stream` connect to `host:port`.
+/// Asks the SOCKS5 proxy at the other end of `stream` to connect to `host:port`.
 pub(super) async fn connect<S>(
     stream: &mut S,
     user_info: Option<&(String, String)>,
@@ -77,7 +77,7 @@ where
     skip_bound_address(stream, address_type).await
 }
 
-/// The address the proxy uses is of no interest.
+/// Reads and discards the bound address and port that end the proxy's reply.
 async fn skip_bound_address<S: AsyncRead + Unpin>(stream: &mut S, address_type: u8) -> Result<(), SocksError> {
     let length = match address_type {
         1 => 4,
@@ -125,7 +125,7 @@ fn login_request(user: &str, password: &str) -> Result<Vec<u8>, String> {
     Ok(request)
 }
 
-/// A text of at most 255 bytes with its length before it.
+/// Appends `text` to `out`, preceded by its length in one byte. Fails if it is longer than 255 bytes.
 fn push_short(out: &mut Vec<u8>, text: &str) -> Result<(), ()> {
     out.push(u8::try_from(text.len()).map_err(|_| ())?);
     out.extend(text.as_bytes());
@@ -179,7 +179,7 @@ mod tests {
         assert_eq!(outcome.unwrap_err(), "socks connect: connection refused");
     }
 
-    /// tokio-socks refuses this, which is why it is not used.
+    /// tokio-socks rejects an empty password, which is why that crate is not used.
     #[test]
     fn a_password_may_be_empty() {
         assert_eq!(login_request("u", "").unwrap(), [1, 1, b'u', 0]);

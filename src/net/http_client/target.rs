@@ -14,22 +14,22 @@ use crate::{
     },
 };
 
-/// Where a request goes.
+/// The parsed URL of a request.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Target {
     pub https: bool,
-    /// Lower case, IPv6 without brackets.
+    /// The host in lower case. An IPv6 address has no brackets.
     pub host: String,
     pub port: u16,
-    /// Host and port as written: the `Host` header.
+    /// The value of the `Host` header: the host, and the port if the URL has one.
     pub authority: String,
-    /// Starts with `/`.
+    /// The path and query for the request line. It always starts with `/`.
     pub path_and_query: String,
     /// User and password from the URL.
     pub user_info: Option<(String, String)>,
 }
 
-/// Paths and queries hold tokens.
+/// Shows only host and port, because paths and queries may contain tokens.
 impl fmt::Debug for Target {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Target").field("host", &self.host).field("port", &self.port).finish_non_exhaustive()
@@ -37,13 +37,15 @@ impl fmt::Debug for Target {
 }
 
 impl Target {
-    /// The same scheme, host and port.
+    /// Returns whether `other` has the same scheme, host and port.
     pub(super) fn is_same_server(&self, other: &Target) -> bool {
         (self.https, &self.host, self.port) == (other.https, &other.host, other.port)
     }
 
+    /// Parses `url`.
+    ///
     /// # Errors
-    /// Not an absolute http or https URL. The text does not repeat the URL.
+    /// It is not an absolute `http` or `https` URL. The error's text does not repeat the URL.
     pub(super) fn parse(url: &str) -> Result<Target, Failure> {
         if go::url::has_control_character(url) {
             return Err(bad(&UrlError::ControlCharacter.to_string()));
@@ -76,12 +78,12 @@ impl Target {
     }
 }
 
-/// Whether the client would try to send a request to it.
+/// Returns whether `url` is one that the client can send a request to.
 pub(crate) fn is_valid_url(url: &str) -> bool {
     Target::parse(url).is_ok()
 }
 
-/// `host:port` as CONNECT and proxies want it.
+/// Returns `host:port`, with an IPv6 address in brackets, as CONNECT and proxies expect it.
 pub(super) fn join_host_port(host: &str, port: u16) -> String {
     HostPort { host: host.to_owned(), port }.to_string()
 }
@@ -94,7 +96,7 @@ fn decode(text: &str) -> String {
     percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
-/// Host without brackets, and the port if one is written.
+/// Splits `text` into the host, without brackets, and the port if there is one.
 fn split_host_port(text: &str) -> Result<(&str, Option<u16>), Failure> {
     // The message leaves the port out: in a malformed URL it may be part of a password.
     let invalid_port = || bad("invalid port after host");
@@ -118,7 +120,8 @@ fn ascii_host(host: &str) -> Result<String, Failure> {
     Ok(host.to_ascii_lowercase())
 }
 
-/// Escapes what a request line cannot carry; everything else, dots and doubled slashes included, stays.
+/// Joins `path` and `query`, and percent-encodes only what a request line cannot carry. Dot segments and doubled
+/// slashes stay.
 fn escape_path_and_query(path: &str, query: Option<&str>) -> String {
     const ESCAPED: &AsciiSet =
         &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');

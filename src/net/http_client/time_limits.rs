@@ -1,4 +1,4 @@
-//! Time limits that grow, so that none of them prevents a delivery for ever.
+//! Time limits for connecting and reading that adapt to a slow receiver, so that no limit prevents a delivery for ever.
 
 use std::{
     collections::HashMap,
@@ -21,19 +21,22 @@ use crate::base::{
     durations::{CONNECT_FIRST, CONNECT_PATIENT},
 };
 
-/// How long a late connection is watched, and how many of one client are.
+/// How long a connection attempt that has timed out keeps running in the background, to measure its duration. Each
+/// client runs at most `WATCHED_MAX` of them.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
 const WATCHED_MAX: usize = 4;
-/// The host of a webhook may be a template.
+/// The maximum number of destinations with a raised limit. There may be many, because a webhook's host may be a
+/// template.
 const DESTINATIONS_MAX: usize = 1024;
 const DOUBLINGS_MAX: u32 = 7;
 
 tokio::task_local! {
-    /// The `timeout` of the request that this task makes. It also covers the request for a token on the way.
+    /// The `timeout` of the request that this task makes. A token request that it needs inherits the value.
     static TIMEOUT: Option<Duration>;
 }
 
-/// Runs a request, whose steps may then each take as long as `timeout`.
+/// Runs `request`, and lets each of its steps, such as connecting, take as long as `timeout`. With `None`, the timeout
+/// of an enclosing request applies.
 pub(super) fn with_timeout<F: Future>(timeout: Option<Duration>, request: F) -> impl Future<Output = F::Output> {
     TIMEOUT.scope(timeout.or_else(configured_timeout), request)
 }
@@ -42,7 +45,7 @@ pub(super) fn configured_timeout() -> Option<Duration> {
     TIMEOUT.try_with(|timeout| *timeout).ok().flatten()
 }
 
-/// What a connection that is being made waits for.
+/// The step that a connection attempt has reached.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Step {
     #[default]
@@ -52,21 +55,21 @@ pub(crate) enum Step {
     Handshake,
 }
 
-/// The connection says here which step it has reached.
+/// A shared cell in which a connection attempt reports its current [`Step`].
 pub(crate) type Progress = Arc<Mutex<Step>>;
 
-/// A connection was not made in time.
+/// The error of a connection attempt that has timed out, with the step that it had reached.
 #[derive(Debug)]
 pub(crate) struct Late {
     pub step: Step,
     pub text: String,
 }
 
-/// The time that connecting may take, for each destination.
+/// The adaptive time limit for connecting, for each destination.
 ///
-/// A connection that misses its limit is watched in the background. If it succeeds after 6 s, the limit becomes 12 s.
-/// If it never does, the limit stays short, so that a node without a route to the receiver hands each page over as
-/// quickly as the first.
+/// An attempt that times out keeps running in the background. If it succeeds after 6 s, the limit becomes 12 s. If it
+/// never succeeds, the limit stays short, so that a node without a route to the receiver leaves each notification to
+/// its peers as quickly as the first.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectLimits {
     clock: Clock,
@@ -79,7 +82,8 @@ impl ConnectLimits {
         ConnectLimits { clock, raised: Arc::default(), watchers: Arc::new(Semaphore::new(WATCHED_MAX)) }
     }
 
-    /// Runs `connect` within the limit of the destination `to`.
+    /// Runs `connect` within the time limit for the destination `to`. The outer error is a timeout, and the inner
+    /// result is that of `connect`.
     pub async fn run<T: Send, E: Send, F>(
         &self,
         to: &str,
@@ -99,7 +103,8 @@ impl ConnectLimits {
         let mut limit = Duration::ZERO;
         let mut was_in_handshake = false;
         loop {
-            // Alertmanager gives a handshake 10 s, and its next connection may take a better path.
+            // A TLS handshake that lasts through a whole extension gets no further one. Alertmanager gives a handshake
+            // 10 s, and a new connection may take a better path.
             let is_in_handshake = matches!(*progress.lock(), Step::Handshake);
             let is_stuck = was_in_handshake && is_in_handshake;
             was_in_handshake = is_in_handshake;
@@ -152,7 +157,7 @@ impl ConnectLimits {
     }
 }
 
-/// A limit that doubles each time that it is hit.
+/// A time limit that doubles each time that it expires, up to `DOUBLINGS_MAX` times.
 #[derive(Debug, Default)]
 pub(crate) struct Doubling(AtomicU32);
 

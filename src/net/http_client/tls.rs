@@ -1,9 +1,9 @@
 //! Builds a TLS client from `tls_config`, and rebuilds it when a certificate file changes
 //! (tests/alertmanager/http-client.md).
 //!
-//! A given CA replaces the system's. Without one, and without any other setting, all clients share one
-//! configuration, so that the system's roots are loaded once, and only when something speaks TLS. Other clients share
-//! one if their settings and the contents of their files are equal, because parsing a key takes a millisecond.
+//! A configured CA replaces the system's roots. All clients with default settings share one configuration, so that the
+//! system's roots are loaded once, and only when TLS is used. Other clients share one if their settings and the
+//! contents of their files are equal, because parsing a key takes a millisecond.
 
 use std::{
     collections::VecDeque,
@@ -23,12 +23,12 @@ use crate::net::{
     tls::{self, Identity, Roots, ServerName, Trust, Versions},
 };
 
-/// Distinct configurations that are remembered.
+/// The maximum number of TLS configurations in the cache.
 const RECENT_MAX: usize = 64;
 
 static RECENT: Recent = Recent(Mutex::new(VecDeque::new()));
 
-/// All that a configuration is built from.
+/// The cache key of a TLS configuration: everything that it is built from.
 #[derive(PartialEq)]
 struct Recipe {
     digest: [u8; 32],
@@ -37,12 +37,13 @@ struct Recipe {
     alpn: &'static [u8],
 }
 
-/// The configurations that were asked for last, the newest first.
+/// An LRU cache of built TLS configurations, the most recently used first.
 #[derive(Default)]
 struct Recent(Mutex<VecDeque<(Recipe, Arc<tls::Client>)>>);
 
 impl Recent {
-    /// `digest` is that of `material`.
+    /// Returns the cached configuration for these inputs, or builds and caches it. `digest` is the digest of
+    /// `material`.
     fn configure(
         &self,
         material: &Material,
@@ -64,14 +65,15 @@ impl Recent {
     }
 }
 
-/// A configuration and its generation. Connections of other generations are not reused.
+/// A TLS configuration and its generation, a number that rises when a certificate file changes. Connections of other
+/// generations are not reused.
 #[derive(Clone, Debug)]
 pub(super) struct CurrentTls {
     pub config: Arc<tls::Client>,
     pub generation: u64,
 }
 
-/// The TLS side of one client.
+/// The TLS settings of one HTTP client, and the configuration that was last built from them.
 pub(super) struct TlsSetup {
     settings: TlsConfig,
     http2: bool,
@@ -87,7 +89,7 @@ impl fmt::Debug for TlsSetup {
 }
 
 impl TlsSetup {
-    /// Reads and checks what is configured.
+    /// Creates the setup, and reads and checks the certificates and key that `settings` names.
     pub(super) fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
         let server_name = match settings.server_name.as_str() {
             "" => None,
@@ -101,13 +103,13 @@ impl TlsSetup {
         Ok(Arc::new(setup))
     }
 
-    /// The name to ask for and to verify: `server_name`, else the host.
+    /// Returns the name to send by SNI and to verify: `server_name` if it is configured, otherwise `host`.
     pub(super) fn name_for(&self, host: &str) -> Result<ServerName, Failure> {
         let fail = || Failure::new(ErrorKind::Tls, "tls: the host is no valid server name");
         self.server_name.clone().or_else(|| ServerName::new(host)).ok_or_else(fail)
     }
 
-    /// The configuration as the files are now.
+    /// Returns the TLS configuration for the current contents of the certificate files.
     pub(super) async fn current(self: &Arc<Self>) -> Result<CurrentTls, Failure> {
         if let Some(ready) = self.ready_without_reading() {
             return Ok(ready);
@@ -131,7 +133,7 @@ impl TlsSetup {
         self.lock().as_ref().map(|(_, now)| now.clone())
     }
 
-    /// Reads the files; builds only if something changed. Blocks.
+    /// Reads the certificate files, and rebuilds the configuration if they have changed. This call blocks.
     fn refresh(&self) -> Result<CurrentTls, HttpConfigError> {
         if self.is_default() {
             if let Some(now) = shared(self.http2).get() {
@@ -169,11 +171,11 @@ impl TlsSetup {
     }
 }
 
-/// A TLS client from a `tls_config` block as its files are now, for protocols other than HTTP.
-/// The caller applies `server_name`. Reads files: call it where blocking is allowed.
+/// Builds a TLS client from `settings` and the current contents of its files, for protocols other than HTTP. The caller
+/// applies `server_name`. This call blocks while it reads the files.
 ///
 /// # Errors
-/// Certificates, keys or versions that cannot be used.
+/// A certificate, a key or the TLS versions cannot be used.
 pub fn client_config(settings: &TlsConfig) -> Result<Arc<tls::Client>, HttpConfigError> {
     let material = Material::read(settings)?;
     RECENT.configure(&material, material.digest(), settings, tls::alpn::NONE)
@@ -193,10 +195,10 @@ fn tls_error(text: impl Into<String>) -> HttpConfigError {
     HttpConfigError::Tls(text.into())
 }
 
-/// The contents of the files. Dropped right after use.
+/// The PEM texts of the CA, the client certificate and the key. They are dropped right after use.
 #[derive(Default)]
 struct Material {
-    /// PEM text and a description for errors.
+    /// The CA's PEM text, and its origin for error messages. `cert` and `key` have the same form.
     ca: Option<(String, String)>,
     cert: Option<(String, String)>,
     key: Option<(String, String)>,

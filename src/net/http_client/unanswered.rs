@@ -1,7 +1,7 @@
-//! Keeps a request that was given up from arriving later, when it may no longer be true.
+//! Keeps an abandoned request from arriving later, when its notification may be out of date.
 //!
-//! After an ordinary close, the kernel goes on sending what was written, for minutes if the network is away. So a
-//! connection ends with a reset for as long as one of its requests has no answer.
+//! After an ordinary close, the kernel goes on sending what was written, for minutes during a network outage. So while
+//! any of its requests is unanswered, a connection is set to close with a TCP reset.
 
 use std::{
     net::Shutdown,
@@ -16,11 +16,13 @@ use parking_lot::Mutex;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-/// Once a request is given up, its connection ends if the server has taken no bytes for so long.
+/// The TCP user timeout of a connection with an abandoned request: it is closed if the server acknowledges no data for
+/// this time.
 #[cfg(target_os = "linux")]
 const STALL_MAX: Duration = Duration::from_secs(1);
 
-/// Sets whether closing the stream discards what has not arrived yet. That also holds if the process is killed.
+/// Sets whether closing `stream` resets the connection, which discards the data that has not arrived yet. The setting
+/// also applies if the process is killed.
 pub(crate) fn set_reset_on_close(stream: &TcpStream, resets: bool) {
     // This fails only on a connection that has ended.
     let _ = SockRef::from(stream).set_linger(resets.then_some(Duration::ZERO));
@@ -29,7 +31,7 @@ pub(crate) fn set_reset_on_close(stream: &TcpStream, resets: bool) {
 /// Counts the requests of one connection that have no answer. All users of the connection share it.
 pub(super) struct Unanswered {
     stream: Weak<Mutex<TcpStream>>,
-    /// A request that was given up counts for ever.
+    /// The number of unanswered requests. An abandoned request is never subtracted.
     count: Mutex<usize>,
     has_given_up: AtomicBool,
 }
@@ -39,7 +41,7 @@ impl Unanswered {
         Unanswered { stream, count: Mutex::new(0), has_given_up: AtomicBool::new(false) }
     }
 
-    /// Call before a request is written.
+    /// Counts a request as unanswered until the returned guard says otherwise. Call it before the request is written.
     pub(super) fn begin(&self) -> Awaited<'_> {
         let mut count = self.count.lock();
         *count += 1;
@@ -64,8 +66,8 @@ impl Unanswered {
     fn give_up(&self) {
         self.has_given_up.store(true, Ordering::Relaxed);
 
-        // Other HTTP/2 requests keep the connection if the server is only slow. The kernel can tell, by its
-        // acknowledgements.
+        // If the server is only slow, other HTTP/2 requests may keep using the connection. The kernel tells slow from
+        // unreachable by the TCP acknowledgements.
         #[cfg(target_os = "linux")]
         self.with_stream(|stream| drop(SockRef::from(stream).set_tcp_user_timeout(Some(STALL_MAX))));
     }
@@ -86,7 +88,8 @@ impl Drop for Unanswered {
     }
 }
 
-/// One request. Dropping this before the answer gives the request up.
+/// A guard for one request that awaits its response. Dropping it while `is_answered` is false marks the request as
+/// abandoned.
 pub(super) struct Awaited<'a> {
     unanswered: &'a Unanswered,
     pub is_answered: bool,

@@ -26,10 +26,10 @@ const GRPC_PATH: &str = "/opentelemetry.proto.collector.trace.v1.TraceService/Ex
 const HTTP_PATH: &str = "/v1/traces";
 /// Default port of a gRPC endpoint.
 const GRPC_PORT: u16 = 443;
-/// The default of OpenTelemetry's exporters.
+/// The default time limit for an export request, as in OpenTelemetry's exporters.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_BYTES_MAX: usize = 64 << 10;
-/// Flag and length before a message of gRPC.
+/// The length in bytes of the prefix of a gRPC message: a compression flag and the message's length.
 const FRAME_HEAD: usize = 5;
 
 /// Why the `tracing` section is unusable.
@@ -45,7 +45,7 @@ pub enum SetupError {
     Client(#[from] HttpConfigError),
 }
 
-/// A collector that spans can be sent to.
+/// The client for an OTLP collector, over gRPC or HTTP.
 pub(super) struct Collector {
     transport: Transport,
     headers: HeaderMap,
@@ -62,7 +62,7 @@ enum Transport {
 #[derive(Debug)]
 pub(super) struct ExportError {
     pub why: String,
-    /// Another attempt may help.
+    /// Whether a retry may succeed.
     pub retry: bool,
     /// The delay that the collector asked for.
     pub after: Option<Duration>,
@@ -151,7 +151,7 @@ pub fn check(config: &TracingConfig) -> Result<(), SetupError> {
     headers(config, config.timeout.unwrap_or(TIMEOUT)).map(drop)
 }
 
-/// `host:port` of the endpoint, as a URL would have it.
+/// Returns the configured endpoint as `host:port`, in the form that a URL needs.
 fn authority(config: &TracingConfig) -> Result<String, SetupError> {
     let given = config.endpoint.as_str();
     let endpoint = match config.client {
@@ -171,7 +171,7 @@ fn authority(config: &TracingConfig) -> Result<String, SetupError> {
     })
 }
 
-/// The endpoint without its password, if it has one.
+/// Returns `endpoint` with its password, if any, replaced by `xxxxx`.
 fn redacted(endpoint: &str) -> String {
     let Some((before, host)) = endpoint.rsplit_once('@') else { return endpoint.to_owned() };
 
@@ -224,7 +224,7 @@ fn headers(config: &TracingConfig, timeout: Duration) -> Result<HeaderMap, Setup
     Ok(headers)
 }
 
-/// At most eight digits and a unit.
+/// Formats `timeout` for the header `grpc-timeout`, which allows at most eight digits and a unit.
 fn grpc_timeout(timeout: Duration) -> String {
     match timeout.as_millis() {
         millis @ 0..=99_999_999 => format!("{millis}m"),
@@ -278,11 +278,11 @@ async fn grpc_result(response: http::Response<Incoming>) -> Result<Option<Partia
     Ok(wire::rejected(&frame))
 }
 
-/// How a call ended.
+/// The status with which a gRPC call ended.
 struct GrpcStatus {
     code: u8,
     message: String,
-    /// The status has a `RetryInfo` detail.
+    /// Whether the status has a `RetryInfo` detail, which marks the failure as temporary.
     is_temporary: bool,
 }
 
@@ -299,7 +299,8 @@ impl GrpcStatus {
 
     fn into_result(self) -> Result<(), ExportError> {
         let GrpcStatus { code, message, is_temporary } = self;
-        // Cancelled, deadline exceeded, aborted, out of range, unavailable, data loss; resource exhausted if temporary.
+        // Retry after CANCELLED, DEADLINE_EXCEEDED, ABORTED, OUT_OF_RANGE, UNAVAILABLE and DATA_LOSS, and after
+        // RESOURCE_EXHAUSTED (8) if it is temporary.
         let retry = match code {
             0 => return Ok(()),
             8 => is_temporary,
@@ -309,13 +310,14 @@ impl GrpcStatus {
     }
 }
 
-/// Binary headers are base64, padded or not.
+/// Decodes the value of a binary gRPC header, which is base64 with or without padding.
 fn details(text: &str) -> Option<Vec<u8>> {
     use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
     STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
-/// Each detail of a status begins with the name of its type.
+/// Returns whether the encoded status `details` include a `RetryInfo`. Each detail begins with the name of its type, so
+/// searching for that name is enough.
 fn has_retry_info(details: &[u8]) -> bool {
     let name = b"google.rpc.RetryInfo";
     details.windows(name.len()).any(|window| window == name)

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use crate::net::settings::{HeaderValueSource, TlsConfig};
 
-/// `tracing`: where spans go.
+/// The `tracing` section of the configuration: where and how spans are exported.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TracingConfig {
     pub client: TracingClient,
-    /// `host:port`.
+    /// The collector's address, as `host:port`.
     pub endpoint: String,
-    /// Share of root spans that are recorded, 0 to 1.
+    /// The fraction of the traces that start in this process that are recorded, from 0 to 1.
     pub sampling_fraction: f64,
     pub insecure: bool,
-    /// Files are relative to the working directory. Ignored when `insecure`.
+    /// The TLS settings, which `insecure` turns off. Their files are relative to the working directory.
     pub tls: TlsConfig,
     pub headers: Vec<(String, Vec<HeaderValueSource>)>,
     pub gzip: bool,
-    /// `None`: the exporter's own.
+    /// The time limit for one export request. `None` means the default of 10 s.
     pub timeout: Option<Duration>,
 }
 

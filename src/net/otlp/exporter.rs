@@ -21,9 +21,9 @@ use crate::{
 };
 
 const ATTEMPTS_MAX: u32 = 5;
-/// Before the second attempt; doubled from then on.
+/// The backoff before the second attempt. It doubles for each further one.
 const BACKOFF: Duration = Duration::from_secs(1);
-/// Also limits `Retry-After`.
+/// The maximum backoff, which also caps the collector's `Retry-After`.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Minimum time between two warnings about lost spans.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
@@ -47,7 +47,7 @@ pub(super) struct LossWarnings {
 }
 
 impl Exporter {
-    /// Runs until the queue is closed and empty.
+    /// Exports batches of spans until the queue is closed and empty.
     pub async fn run(mut self) {
         loop {
             let is_open = self.queue.until_due(&self.clock).await;
@@ -96,7 +96,7 @@ impl Exporter {
         }
     }
 
-    /// Returns the number of spans that the collector rejected.
+    /// Sends the encoded batch `message` once. Returns the number of spans that the collector rejected.
     async fn attempt(&mut self, message: &[u8]) -> Result<u64, ExportError> {
         let limit = self.collector.timeout;
         let late = |_| ExportError { why: format!("no answer within {limit:?}"), retry: true, after: None };
@@ -139,7 +139,7 @@ impl LossWarnings {
     }
 }
 
-/// A running exporter.
+/// The queue and the task of a running exporter.
 pub(super) struct Running {
     pub queue: Arc<Queue>,
     pub task: JoinHandle<()>,

@@ -1,5 +1,6 @@
-//! Export of traces by OTLP (the section `tracing`, tests/alertmanager/configuration.md): one task takes finished spans
-//! from the tracer's queue and sends batches of them to the collector. Nothing waits for it.
+//! Exports traces by OTLP, as the `tracing` section configures it (tests/alertmanager/configuration.md). One background
+//! task takes finished spans from the tracer's queue and sends them to the collector in batches. No other work waits
+//! for that task.
 
 mod collector;
 mod config;
@@ -37,7 +38,7 @@ use crate::{
     },
 };
 
-/// Time to export the queued spans, at a reload and at shutdown.
+/// The time limit for exporting the queued spans, at a reload and at shutdown.
 const CLOSE_GRACE: Duration = Duration::from_secs(5);
 const SERVICE: &str = "alertmanager";
 
@@ -46,12 +47,12 @@ const SERVICE: &str = "alertmanager";
 #[error("failed to build a new tracer provider: {0}")]
 pub struct ApplyError(#[from] SetupError);
 
-/// Exports what a tracer records, as the configuration says.
+/// Exports the spans of a [`Tracer`] to the collector that the `tracing` section names.
 pub struct TraceExport {
     tracer: Tracer,
     clock: Clock,
     random: Random,
-    /// Registered when tracing is first enabled.
+    /// The exporter's metrics, which are registered when tracing is first enabled.
     metrics: OnceLock<TraceMetrics>,
     registry: Registry,
     resource: Resource,
@@ -64,7 +65,7 @@ pub struct TraceExport {
 struct Setup {
     config: Option<TracingConfig>,
     running: Option<Running>,
-    /// Exporters that were replaced and are not done yet.
+    /// The tasks of replaced exporters that are still sending their queued spans.
     draining: Vec<JoinHandle<()>>,
 }
 
@@ -72,15 +73,14 @@ struct Setup {
 #[derive(Clone, Copy, Debug)]
 pub struct Service<'a> {
     pub version: &'a str,
-    /// Tells the nodes of a cluster apart.
+    /// The value of `service.instance.id`, which tells the nodes of a cluster apart.
     pub instance: &'a str,
 }
 
-/// Metrics of the exporter.
 #[derive(Clone, Debug)]
 struct TraceMetrics {
     exported: IntCounter,
-    /// Label `reason`: `queue` or `collector`.
+    /// The spans that were lost, by the label `reason`: `queue` or `collector`.
     lost: IntCounterVec,
 }
 
@@ -103,7 +103,7 @@ impl TraceMetrics {
 }
 
 impl TraceExport {
-    /// Exports nothing until a section is applied.
+    /// Creates the exporter for `tracer`. It exports nothing until [`TraceExport::apply`] gives it a configuration.
     #[must_use]
     pub fn new(tracer: &Tracer, service: Service<'_>, clock: &Clock, random: &Random, registry: &Registry) -> Self {
         TraceExport {
@@ -125,7 +125,8 @@ impl TraceExport {
     /// The endpoint, headers or TLS settings are unusable. The previous configuration stays active.
     pub fn apply(&self, config: Option<&TracingConfig>, options: &ClientOptions) -> Result<(), ApplyError> {
         let mut setup = self.setup.lock();
-        // Files with certificates may have changed.
+        // With TLS settings, even an unchanged section is applied again, because its certificate files may have
+        // changed.
         let has_tls = config.is_some_and(|config| config.tls != TlsConfig::default());
         if setup.config.as_ref() == config && !has_tls {
             return Ok(());
@@ -164,7 +165,7 @@ impl TraceExport {
             running.close(CLOSE_GRACE).await;
         }
         for draining in draining {
-            // The task has the same time limit.
+            // No timeout is needed here, because the task ends within `CLOSE_GRACE`.
             let _ = draining.await;
         }
     }
@@ -188,7 +189,7 @@ impl TraceExport {
     }
 }
 
-/// Whether [`TraceExport::apply`] would take these settings, with their files as they are now.
+/// Returns whether [`TraceExport::apply`] would accept `config`, given the current contents of its files.
 #[must_use]
 pub fn is_usable(config: &TracingConfig, options: &ClientOptions) -> bool {
     Collector::new(config, options).is_ok()

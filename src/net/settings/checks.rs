@@ -1,9 +1,9 @@
-//! Checks that many blocks share, with Alertmanager's messages.
+//! Validation checks that many blocks of the configuration share, with Alertmanager's messages.
 
 use super::values::SecretText;
 use crate::go::yaml::{FaultKind, decode::Stop};
 
-/// Refuses if more than one of the named keys is given.
+/// Fails if more than one of `keys` is set. Each entry is a key's name and whether it is set.
 pub fn at_most_one(keys: &[(&str, bool)]) -> Result<(), Stop> {
     if keys.iter().filter(|(_, given)| *given).count() <= 1 {
         return Ok(());
@@ -11,7 +11,7 @@ pub fn at_most_one(keys: &[(&str, bool)]) -> Result<(), Stop> {
     Err(Stop::new(FaultKind::Conflict, format!("at most one of {} must be configured", listed(keys))))
 }
 
-/// Refuses unless exactly one of two keys is given.
+/// Fails unless exactly one of the two `keys` is set. Each entry is a key's name and whether it is set.
 pub fn exactly_one(keys: [(&str, bool); 2]) -> Result<(), Stop> {
     if keys.iter().any(|(_, given)| *given) {
         return at_most_one(&keys);
@@ -21,12 +21,12 @@ pub fn exactly_one(keys: [(&str, bool); 2]) -> Result<(), Stop> {
     Err(Stop::because(format!("one of {first} or {second} must be configured")))
 }
 
-/// Refuses if a secret is given both under `key` and under `key` + `_file`.
+/// Fails if a secret is set both inline, under `key`, and as a file, under `key` + `_file`.
 pub fn inline_or_file(key: &str, inline: &SecretText, file: &str) -> Result<(), Stop> {
     at_most_one(&[(key, !inline.is_empty()), (&format!("{key}_file"), !file.is_empty())])
 }
 
-/// `a, b & c`
+/// Joins the names of `keys` for a message, as in `a, b & c`.
 fn listed(keys: &[(&str, bool)]) -> String {
     let names: Vec<&str> = keys.iter().map(|(name, _)| *name).collect();
     match names.split_last() {
@@ -35,12 +35,12 @@ fn listed(keys: &[(&str, bool)]) -> String {
     }
 }
 
-/// Refuses if a text that must be there is empty.
+/// Fails with the message `reason` unless `given` is true.
 pub fn required(given: bool, reason: &str) -> Result<(), Stop> {
     required_as(FaultKind::Other, given, reason)
 }
 
-/// As [`required`], for a fault that has a kind of its own.
+/// Like [`required`], but the failure has the fault kind `kind`.
 pub fn required_as(kind: FaultKind, given: bool, reason: &str) -> Result<(), Stop> {
     if given { Ok(()) } else { Err(Stop::new(kind, reason)) }
 }

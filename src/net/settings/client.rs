@@ -9,7 +9,7 @@ use super::{
 };
 use crate::go::yaml::{self, Payload, decode::Dump as _};
 
-/// `http_config`: how an HTTP client authenticates, connects and follows.
+/// A validated `http_config`: how an HTTP client authenticates, connects and follows redirects.
 #[derive(Clone, Debug, PartialEq)]
 pub struct HttpConfig {
     pub basic_auth: Option<BasicAuth>,
@@ -19,9 +19,10 @@ pub struct HttpConfig {
     pub follow_redirects: bool,
     pub enable_http2: bool,
     pub proxy: ProxyConfig,
-    /// Canonical name; values in sending order: values, secrets, files.
+    /// The headers of `http_headers` by canonical name. Each has its values in sending order: `values`, `secrets`,
+    /// `files`.
     pub headers: Vec<(String, Vec<HeaderValueSource>)>,
-    /// A `*_ref` key was used: the client cannot be built (`cannot use secret ref without manager`).
+    /// Whether a `*_ref` key is set. Building a client then fails with `cannot use secret ref without manager`.
     pub has_secret_ref: bool,
 }
 
@@ -41,7 +42,7 @@ pub struct BasicAuth {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Authorization {
-    /// `Bearer` unless given.
+    /// The authorization scheme. The default is `Bearer`.
     pub scheme: String,
     pub credentials: Option<SecretSource>,
 }
@@ -55,7 +56,8 @@ pub struct OAuth2 {
     pub endpoint_params: BTreeMap<String, String>,
     pub tls: TlsConfig,
     pub proxy: ProxyConfig,
-    /// `grant_type: urn:ietf:params:oauth:grant-type:jwt-bearer`.
+    /// The settings of the JWT bearer grant, if `grant_type` is `urn:ietf:params:oauth:grant-type:jwt-bearer`. `None`
+    /// for the client credentials grant.
     pub jwt: Option<OAuth2Jwt>,
 }
 
@@ -63,7 +65,7 @@ pub struct OAuth2 {
 pub struct OAuth2Jwt {
     pub key: Option<SecretSource>,
     pub key_id: String,
-    /// RS256, RS384 or RS512.
+    /// The signature algorithm: RS256, RS384 or RS512.
     pub algorithm: String,
     pub iss: String,
     pub audience: String,
@@ -85,7 +87,7 @@ pub struct TlsConfig {
     pub key: Option<SecretSource>,
     pub server_name: String,
     pub insecure_skip_verify: bool,
-    /// `TLS10` … `TLS13`.
+    /// The lowest TLS version that is allowed. `None` means TLS 1.2.
     pub min_version: Option<TlsVersion>,
     pub max_version: Option<TlsVersion>,
 }
@@ -104,7 +106,7 @@ pub enum TlsVersion {
     Tls13,
 }
 
-/// A path, unless the text is empty.
+/// Returns `text` as a path, or `None` if it is empty.
 fn path(text: &str) -> Option<PathBuf> {
     (!text.is_empty()).then(|| PathBuf::from(text))
 }
@@ -113,7 +115,7 @@ fn text_source(inline: &str, file: &str) -> Option<TextSource> {
     if inline.is_empty() { path(file).map(TextSource::File) } else { Some(TextSource::Inline(inline.to_owned())) }
 }
 
-/// Converts a checked `http_config` block.
+/// Converts a validated `http_config` block into the settings that an HTTP client uses.
 #[must_use]
 pub fn http_config(file: &Http) -> HttpConfig {
     HttpConfig {
@@ -154,7 +156,7 @@ fn has_secret_ref(file: &Http) -> bool {
         || file.oauth2.as_deref().is_some_and(oauth2)
 }
 
-/// Converts a checked `oauth2` block, with its defaults.
+/// Converts a validated `oauth2` block into the settings that an HTTP client uses, and fills in the defaults.
 #[must_use]
 pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
     let jwt = || OAuth2Jwt {
@@ -187,7 +189,7 @@ pub fn oauth2_config(file: &http::OAuth2) -> OAuth2 {
     }
 }
 
-/// An empty URL is none.
+/// Returns `url` as a secret, or `None` if it is missing or empty.
 fn proxy_url(url: Option<&ProxyUrl>) -> Option<Secret> {
     url.filter(|url| !url.is_zero()).map(|url| Secret(url.0.to_string().into()))
 }
@@ -196,7 +198,7 @@ fn connect_header(file: &BTreeMap<String, Vec<SecretText>>) -> Vec<(String, Vec<
     file.iter().map(|(name, values)| (name.clone(), values.iter().map(|value| value.0.clone()).collect())).collect()
 }
 
-/// Canonical names, each with its values in sending order.
+/// Converts `http_headers` into a list of canonical header names, each with its values in sending order.
 #[must_use]
 pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
     let sources = |header: &http::Header| {
@@ -209,7 +211,7 @@ pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
     file.0.iter().map(|(name, header)| (http::canonical_header(name), sources(header))).collect()
 }
 
-/// Converts a checked `tls_config` block.
+/// Converts a validated `tls_config` block into the settings that a TLS client uses.
 #[must_use]
 pub fn tls_config(file: &Tls) -> TlsConfig {
     TlsConfig {

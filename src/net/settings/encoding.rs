@@ -1,9 +1,9 @@
 //! Decodes text files: UTF-8, or UTF-16 with a byte order mark.
 
-/// The text of a file; `Err` holds the offset of the first invalid byte.
+/// Decodes the `bytes` of a file as UTF-8, or as UTF-16 if they start with its byte order mark.
 ///
 /// # Errors
-/// It is neither UTF-8 nor marked UTF-16.
+/// The bytes are not valid in that encoding. The error is the offset of the first invalid byte.
 pub fn text_of(bytes: Vec<u8>) -> Result<String, usize> {
     match bytes.first_chunk() {
         Some([0xff, 0xfe]) => utf16(&bytes, u16::from_le_bytes),
@@ -12,10 +12,11 @@ pub fn text_of(bytes: Vec<u8>) -> Result<String, usize> {
     }
 }
 
-/// As [`text_of`] without a byte order mark, and with bytes that are no UTF-8 read as Windows-1252.
+/// Decodes `bytes` like [`text_of`], but never fails: bytes that are not UTF-8 are read as Windows-1252. A byte order
+/// mark is removed.
 #[must_use]
 pub fn any_text(bytes: &[u8]) -> String {
-    /// Bytes 0x80 to 0x9f. The others are Latin-1.
+    /// The Windows-1252 characters for the bytes 0x80 to 0x9f. The other bytes are the same as in Latin-1.
     const WINDOWS: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
     let letter = |byte: &u8| WINDOWS.chars().nth(usize::from(byte.wrapping_sub(0x80))).unwrap_or(char::from(*byte));
@@ -24,7 +25,8 @@ pub fn any_text(bytes: &[u8]) -> String {
     text.trim_start_matches('\u{feff}').to_owned()
 }
 
-/// Skips the byte order mark.
+/// Decodes UTF-16 `bytes` after their byte order mark, reading each code unit with `unit`. The error is the offset of
+/// the first invalid byte.
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, usize> {
     let (units, rest) = bytes.as_chunks();
     if !rest.is_empty() {

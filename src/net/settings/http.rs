@@ -1,4 +1,4 @@
-//! `http_config` and its blocks.
+//! `http_config` and its nested blocks, as they are written in the configuration file, and their validation.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::{
     net::settings::values::{Parameters, ProxyUrl, SecretText, UrlText},
 };
 
-/// Names that requests set themselves.
+/// The headers that `http_headers` may not set, because the client sets them itself.
 const RESERVED_HEADERS: [&str; 18] = [
     "Authorization",
     "Host",
@@ -127,7 +127,7 @@ structure! {
     }
 }
 
-/// `TLS10` to `TLS13`; empty if not given.
+/// A TLS version as it is configured, `TLS10` to `TLS13`. Empty if it is not set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsVersion(pub String);
 
@@ -158,7 +158,7 @@ impl Dump for TlsVersion {
     }
 }
 
-/// Additional headers; reserved names are refused.
+/// The `http_headers` block: additional request headers by name. Decoding rejects reserved names.
 #[derive(Clone, Debug, Default)]
 pub struct Headers(pub BTreeMap<String, Header>);
 
@@ -198,7 +198,8 @@ impl Dump for Headers {
     }
 }
 
-/// `content-type` → `Content-Type`. A name with characters that no header has stays as it is.
+/// Returns the header `name` in canonical case, such as `Content-Type` for `content-type`. A name with invalid
+/// characters is returned unchanged.
 #[must_use]
 pub fn canonical_header(name: &str) -> String {
     let token = |c: char| c.is_ascii_alphanumeric() || "!#$%&'*+-.^_`|~".contains(c);
@@ -299,10 +300,10 @@ impl OAuth2 {
         check_proxy(self.proxy_url.as_ref(), &self.no_proxy, self.proxy_from_environment, &self.proxy_connect_header)
     }
 
-    /// What has to be there, once everything is inherited.
+    /// Checks that the required keys are set, and that the secret has at most one source.
     ///
     /// # Errors
-    /// Says what is missing.
+    /// A key is missing, invalid, or in conflict with another.
     pub fn check_credentials(&self) -> Result<(), Stop> {
         required(!self.client_id.is_empty(), "oauth2 client_id must be configured")?;
         required(!self.token_url.0.is_empty(), "oauth2 token_url must be configured")?;

@@ -1,10 +1,11 @@
-//! Relative paths, which start at the folder of the configuration file.
+//! Resolves relative paths in the settings against the folder of the configuration file.
 
 use std::path::{Component, Path, PathBuf};
 
 use super::http::{Http, OAuth2, Tls};
 
-/// Makes a relative `path` start at `dir`, and removes `.`, `..` and doubled slashes from it.
+/// Resolves a relative `path` against `dir`, and removes `.`, `..` and doubled slashes from it. An empty or absolute
+/// path is left unchanged.
 pub fn join(dir: &Path, path: &mut String) {
     if path.is_empty() || Path::new(path).is_absolute() {
         return;
@@ -27,7 +28,7 @@ pub fn join(dir: &Path, path: &mut String) {
 }
 
 impl Tls {
-    /// Makes its relative paths start at `dir`.
+    /// Resolves the relative file paths of this block against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         for path in [&mut self.ca_file, &mut self.cert_file, &mut self.key_file] {
             join(dir, path);
@@ -36,7 +37,7 @@ impl Tls {
 }
 
 impl OAuth2 {
-    /// Makes its relative paths start at `dir`.
+    /// Resolves the relative file paths of this block against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         // Alertmanager leaves `client_certificate_key_file` as it is.
         join(dir, &mut self.client_secret_file);
@@ -45,7 +46,7 @@ impl OAuth2 {
 }
 
 impl Http {
-    /// Makes its relative paths start at `dir`.
+    /// Resolves the relative file paths of this block and its nested blocks against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         if let Some(basic) = &mut self.basic_auth {
             join(dir, &mut basic.username_file);

@@ -12,7 +12,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A secret given in the file, or in a file of its own that is read at each use.
+/// Where a secret comes from: the configuration itself, or a separate file that is read at each use.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SecretSource {
     Inline(Secret),

@@ -1,5 +1,6 @@
-//! The single values of a configuration file that are more than text: durations, URLs, addresses,
-//! secrets, patterns, lists of matchers. Each knows how it is read, checked and shown.
+//! The value types of the configuration file that are more than plain text: durations, URLs, addresses, secrets,
+//! regular expressions and lists of matchers. Each type is decoded from YAML, validated, and written to the *dump*, the
+//! text of the configuration that `GET /status` shows.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,10 +22,10 @@ use crate::{
     },
 };
 
-/// How a secret looks in a dump, and in a dump that is read back.
+/// The placeholder for a secret in the configuration dump. It is also accepted as input, so that a dump can be loaded.
 pub const MASK: &str = "<secret>";
 
-/// A type that is read from a scalar's text. Null leaves the zero value, unchecked.
+/// A type that is parsed from the text of a YAML scalar. A null gives the default value, without validation.
 trait FromText: Sized {
     fn from_text(text: &str) -> Result<Self, Stop>;
 }
@@ -97,7 +98,7 @@ impl Dump for PromDuration {
     }
 }
 
-/// A duration that may be negative, as Go writes them: nanoseconds.
+/// A duration in Go's notation, such as `1m30s`, stored as nanoseconds. It may be negative.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GoDuration(pub i64);
 
@@ -107,7 +108,7 @@ impl GoDuration {
         self.0 / 1_000_000_000
     }
 
-    /// `None` unless it is above zero: how time-outs are read.
+    /// Returns the duration if it is above zero, and otherwise `None`, which for a timeout means that none is set.
     #[must_use]
     pub fn positive(self) -> Option<Duration> {
         u64::try_from(self.0).ok().filter(|nanos| *nanos > 0).map(Duration::from_nanos)
@@ -123,7 +124,7 @@ fn show(duration: GoDuration) -> Doc {
 }
 
 impl Decode for GoDuration {
-    /// A number counts nanoseconds.
+    /// Decodes a text such as `1m30s`, or a plain number of nanoseconds.
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         let from_text = decoder.enter(id, |decoder, view, line| {
             let View::Scalar { text, scalar: Scalar::Text } = view else { return Ok(None) };
@@ -153,7 +154,7 @@ impl Dump for GoDuration {
     }
 }
 
-/// As [`GoDuration`], but a number without a unit is an error.
+/// A duration like [`GoDuration`], except that a number without a unit is an error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PushoverDuration(pub GoDuration);
 
@@ -180,18 +181,19 @@ impl Dump for PushoverDuration {
     }
 }
 
-/// A plain `http` or `https` URL.
+/// An `http` or `https` URL that is not secret as a whole. The dump hides only its password and secret query
+/// parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HttpUrl(pub Url);
 
 impl HttpUrl {
-    /// For built-in defaults.
+    /// Parses the URL of a built-in default. `None` if `text` is not a valid `http` or `https` URL.
     #[must_use]
     pub fn known(text: &str) -> Option<Self> {
         Url::parse_http(text).ok().map(HttpUrl)
     }
 
-    /// The URL as it is requested; empty for `None`.
+    /// Returns `url` as text with nothing masked, or an empty string for `None`.
     #[must_use]
     pub fn text(url: Option<&Self>) -> String {
         url.map(|url| url.0.to_string()).unwrap_or_default()
@@ -218,12 +220,12 @@ impl Dump for HttpUrl {
     }
 }
 
-/// A URL that is a secret as a whole. The mask itself is taken, and is then an empty URL.
+/// A URL that is secret as a whole. The placeholder [`MASK`] is accepted as input, and gives an empty URL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecretUrl(pub Url);
 
 impl SecretUrl {
-    /// The inline URL, else the one in `file`.
+    /// Returns the source of a secret URL: `inline` if it is set, otherwise the file at `file`.
     #[must_use]
     pub fn source(inline: Option<&Self>, file: &str) -> SecretSource {
         match inline {
@@ -249,7 +251,7 @@ fn url_fault(error: &UrlError) -> FaultKind {
     }
 }
 
-/// Says what is wrong without any of the URL.
+/// Returns a message for `error` that contains no part of the URL.
 #[must_use]
 pub fn secret_url_error(error: &UrlError) -> String {
     match error {
@@ -277,7 +279,7 @@ impl Dump for SecretUrl {
     }
 }
 
-/// A proxy's URL: any, or empty.
+/// The value of `proxy_url`. It may have any scheme, or be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProxyUrl(pub Url);
 
@@ -301,7 +303,7 @@ impl Dump for ProxyUrl {
     }
 }
 
-/// A URL that is used as it was written, whatever it is.
+/// A URL that is kept exactly as it was written, without validation. The dump masks the secrets in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlText(pub String);
 
@@ -329,7 +331,7 @@ impl Dump for UrlText {
     }
 }
 
-/// Parameters of which some may be secrets, by their names.
+/// Request parameters by name. The dump masks the values of those whose names suggest a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters(pub BTreeMap<String, String>);
 
@@ -357,7 +359,7 @@ impl Dump for Parameters {
     }
 }
 
-/// Text that is never shown.
+/// A secret string in the configuration. The dump shows [`MASK`] in its place.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecretText(pub Secret);
 
@@ -367,13 +369,13 @@ impl SecretText {
         self.0.0.is_empty()
     }
 
-    /// This secret, else the one in `file`; `None` if both are empty.
+    /// Returns the source of a secret: this value if it is set, otherwise the file at `file`. `None` if both are empty.
     #[must_use]
     pub fn or_file(&self, file: &str) -> Option<SecretSource> {
         (!self.is_empty() || !file.is_empty()).then(|| self.source(file))
     }
 
-    /// As [`Self::or_file`], where a check has made sure that one of them is given.
+    /// Like [`Self::or_file`], for callers that have already checked that the value or `file` is set.
     #[must_use]
     pub fn source(&self, file: &str) -> SecretSource {
         if self.is_empty() && !file.is_empty() {
@@ -413,7 +415,7 @@ impl Dump for SecretText {
     }
 }
 
-/// `host:port`; empty if not given.
+/// An address of the form `host:port`. Both parts are empty if it is not set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostPort {
     pub host: String,
@@ -435,7 +437,7 @@ impl FromText for HostPort {
         let host = match host.strip_prefix('[') {
             Some(inner) => match inner.find(']') {
                 Some(end) if end + 1 == inner.len() => &inner[..end],
-                // The bracket closes after the last colon: that one belongs to the host.
+                // The bracket closes after the last colon, so that colon is part of the host, and there is no port.
                 None if text.ends_with(']') => return Err(missing_port()),
                 None => return Err(refused("missing ']' in address")),
                 Some(_) => return Err(refused("too many colons in address")),
@@ -471,12 +473,13 @@ impl Dump for HostPort {
     }
 }
 
-/// A regular expression of the old `match_re` style. `None`: the key stood alone.
+/// A validated regular expression of the old `match_re` style. `None` if its key has no value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Pattern(pub Option<String>);
 
 impl Pattern {
-    /// As it is compiled, and as such part of route and group keys.
+    /// Returns the expression `text` with anchors around it. This form is compiled, and appears in route and group
+    /// keys.
     #[must_use]
     pub fn anchored(text: &str) -> String {
         format!("^(?:{text})$")
@@ -503,7 +506,7 @@ impl Dump for Pattern {
     }
 }
 
-/// The matchers of a list of texts, sorted.
+/// The sorted matchers that are parsed from a YAML list of strings, such as a route's `matchers`.
 #[derive(Clone, Debug, Default)]
 pub struct MatcherList(pub Vec<Matcher>);
 

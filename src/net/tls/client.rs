@@ -1,4 +1,4 @@
-//! The connecting side.
+//! The client side of TLS.
 
 use std::{
     io,
@@ -21,7 +21,7 @@ use super::{
 #[derive(Clone, Debug)]
 pub enum Trust {
     Roots(Arc<Roots>),
-    /// `insecure_skip_verify`. The server must still have the key of its certificate.
+    /// Any server, as with `insecure_skip_verify`. The server must still have the key of its certificate.
     Anyone,
 }
 
@@ -31,12 +31,12 @@ pub struct Client {
     pub trust: Trust,
     pub identity: Option<Identity>,
     pub versions: Versions,
-    /// One of [`super::alpn`].
+    /// The application protocols to offer, one of the lists in [`super::alpn`].
     pub alpn: &'static [u8],
 }
 
 impl Client {
-    /// Does the handshake over `io`.
+    /// Does the TLS handshake with the server `name` over `io`.
     ///
     /// # Errors
     /// `InvalidData` if either side refused, else the error of `io`.

@@ -7,7 +7,7 @@ use openssl::{
 
 use crate::net::settings::TlsVersion;
 
-/// The suites up to TLS 1.2 in Go's order, by Go's name and OpenSSL's.
+/// The cipher suites for TLS 1.2 and earlier, in Go's order of preference. Each has Go's name and OpenSSL's.
 pub(super) const SUITES: [(&str, &str); 10] = [
     ("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"),
     ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "ECDHE-RSA-AES128-GCM-SHA256"),
@@ -24,15 +24,15 @@ pub(super) const SUITES: [(&str, &str); 10] = [
 pub(super) const SUITES_OF_TLS13: [&str; 3] =
     ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-/// Those with ML-KEM need OpenSSL 3.5.
+/// The key exchange groups, in order of preference. Those with ML-KEM need OpenSSL 3.5.
 const CURVES: &str = "X25519MLKEM768:X25519:P-256:P-384:P-521:SecP256r1MLKEM768:SecP384r1MLKEM1024";
 
-/// For signatures in the handshake.
+/// The signature algorithms that are allowed in the handshake.
 const SIGNATURES: &str = "rsa_pss_rsae_sha256:ECDSA+SHA256:ed25519:rsa_pss_rsae_sha384:rsa_pss_rsae_sha512:\
                           RSA+SHA256:RSA+SHA384:RSA+SHA512:ECDSA+SHA384:ECDSA+SHA512";
 
-/// `SSL_OP_LEGACY_SERVER_CONNECT`: talk to servers that lack RFC 5746. That only matters for renegotiation, which is
-/// off.
+/// OpenSSL's `SSL_OP_LEGACY_SERVER_CONNECT`, which allows servers that lack RFC 5746. That is safe, because the RFC
+/// only concerns renegotiation, which is off.
 const LEGACY_SERVER_CONNECT: SslOptions = SslOptions::from_bits_retain(0x4);
 
 /// The protocol versions that one side allows.
@@ -43,10 +43,10 @@ pub struct Versions {
 }
 
 impl Versions {
-    /// TLS 1.2 to 1.3 unless given.
+    /// Creates the range from `min` to `max`, which default to TLS 1.2 and TLS 1.3.
     ///
     /// # Errors
-    /// No version is left.
+    /// The maximum is below the minimum.
     pub fn new(min: Option<TlsVersion>, max: Option<TlsVersion>) -> Result<Self, String> {
         let versions = Versions { min: min.unwrap_or(TlsVersion::Tls12), max: max.unwrap_or(TlsVersion::Tls13) };
         match min {
@@ -56,10 +56,10 @@ impl Versions {
         }
     }
 
-    /// From names such as `TLS12`. An empty name is the default.
+    /// Parses the range from version names such as `TLS12`. A missing or empty name means the default.
     ///
     /// # Errors
-    /// A name is unknown, or no version is left.
+    /// A name is unknown, or the maximum is below the minimum.
     pub fn parse(min: Option<&str>, max: Option<&str>) -> Result<Self, String> {
         let version = |name: Option<&str>| match name.unwrap_or_default() {
             "" => Ok(None),
@@ -83,7 +83,8 @@ pub(super) fn protocol(version: TlsVersion) -> Option<SslVersion> {
     })
 }
 
-/// A context with Go's defaults, and with no roots: `verify` has those.
+/// Returns an OpenSSL context builder with Go's defaults. It has no root certificates, because the module `verify`
+/// checks certificates itself.
 pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack> {
     let mut builder = SslContextBuilder::new(method)?;
 
@@ -95,7 +96,7 @@ pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack
 
     // OpenSSL refuses a whole list for one entry that it lacks, as it lacks X25519 in FIPS mode.
     let curves = CURVES.split(':').filter(|name| builder.set_groups_list(name).is_ok()).collect::<Vec<_>>().join(":");
-    // Since OpenSSL 3.5 a star sends a key share, which saves a round trip.
+    // Since OpenSSL 3.5, a `*` before a group sends a key share for it, which saves a round trip.
     builder
         .set_groups_list(&format!("*{}", curves.replacen(':', ":*", 1)))
         .or_else(|_| builder.set_groups_list(&curves))?;
@@ -112,7 +113,7 @@ pub(super) fn builder(method: SslMethod) -> Result<SslContextBuilder, ErrorStack
             | LEGACY_SERVER_CONNECT,
     );
 
-    // The first two are what `AsyncWrite` allows its callers.
+    // `AsyncWrite` needs the first two modes: a write may be partial, and may be retried with another buffer.
     builder.set_mode(SslMode::ENABLE_PARTIAL_WRITE | SslMode::ACCEPT_MOVING_WRITE_BUFFER | SslMode::RELEASE_BUFFERS);
     // Sends the chain as configured, without trying to complete it in each handshake.
     builder.set_mode(SslMode::NO_AUTO_CHAIN);

@@ -1,18 +1,19 @@
-//! OpenSSL's errors in plain words: Go's where it has some, and the remedy where there is one.
+//! Translates OpenSSL's errors into plain messages. They use Go's wording where Go has one, and name a remedy where
+//! there is one.
 
 use std::io;
 
 use openssl::{error::ErrorStack, ssl};
 
 const REMOTE: &str = "remote error: tls: ";
-/// OpenSSL reports a received alert as this plus the alert's number.
+/// OpenSSL's reason code for a received TLS alert is this offset plus the alert's number.
 const ALERT_OFFSET: i32 = 1000;
 
 const NOTHING_IN_COMMON: &str = "the peer must allow ECDHE on X25519, P-256, P-384 or P-521, with AES or ChaCha20, and \
                                  signatures with SHA-256 or stronger";
 const VERSIONS: &str = "compare min_version, by default TLS12, and max_version with the peer's versions";
 
-/// The alerts that end a handshake, by number.
+/// The numbers and names of the TLS alerts with which a peer rejects a handshake.
 const REFUSALS: [(i32, &str); 11] = [
     (40, "handshake failure"),
     (42, "bad certificate"),
@@ -27,14 +28,15 @@ const REFUSALS: [(i32, &str); 11] = [
     (116, "certificate required"),
 ];
 
-/// Whether the server rejected our certificate or versions. With TLS 1.3 the alert arrives after the client has
-/// finished the handshake, but the server has read no request.
+/// Returns whether `error` says that the server rejected our certificate or versions. With TLS 1.3 that alert arrives
+/// after the client has finished the handshake, but the server has still read no request.
 #[must_use]
 pub fn is_handshake_refusal(error: &io::Error) -> bool {
     alert(error).is_some_and(|alert| REFUSALS.iter().any(|(_, name)| alert.starts_with(name)))
 }
 
-/// The TLS alert that ended the connection. Parsed from the text, because the HTTP/2 layer drops the error's type.
+/// Returns the description of the peer's TLS alert in `error`, or `None` for another error. It is parsed from the text,
+/// because the HTTP/2 layer drops the error's type.
 #[must_use]
 pub fn alert(error: &io::Error) -> Option<String> {
     error.to_string().strip_prefix(REMOTE).map(str::to_owned)

@@ -7,7 +7,7 @@ const SEQUENCE: u8 = 0x30;
 const FIRST_OPTION: u8 = 0xA0;
 const EXTENSIONS: u8 = 0xA3;
 
-/// Object identifiers, encoded.
+/// Object identifiers (OIDs) in their DER encoding.
 pub(super) mod id {
     pub const BASIC_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 19];
     pub const NAME_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 30];
@@ -16,25 +16,26 @@ pub(super) mod id {
     pub const POLICY_MAPPINGS: &[u8] = &[0x55, 0x1D, 33];
     pub const POLICY_CONSTRAINTS: &[u8] = &[0x55, 0x1D, 36];
     pub const INHIBIT_ANY_POLICY: &[u8] = &[0x55, 0x1D, 54];
-    /// Followed by 1, 2 or 3 for SHA-256, SHA-384 or SHA-512.
+    /// The OID prefix of the SHA-2 hashes. It is followed by 1, 2 or 3 for SHA-256, SHA-384 or SHA-512.
     pub const HASHES: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
 }
 
-/// A tag and its content.
+/// A DER element: its tag and its content.
 type Element<'d> = (u8, &'d [u8]);
 
-/// An extension that is malformed allows nothing.
+/// The fields of a certificate that are read directly from its DER encoding. A malformed extension is treated as empty,
+/// so it grants nothing.
 #[derive(Debug)]
 pub(super) struct Fields<'d> {
     pub issuer: &'d [u8],
     pub subject: &'d [u8],
     algorithm: &'d [u8],
-    /// Identifier and value.
+    /// The OID and the value of each extension.
     extensions: Vec<(&'d [u8], &'d [u8])>,
 }
 
 impl<'d> Fields<'d> {
-    /// `None` if the certificate is not DER, or has an extension twice.
+    /// Parses `certificate`. Returns `None` if it is not DER, or has an extension twice.
     pub fn read(certificate: &'d [u8]) -> Option<Self> {
         let signed = elements(sequence(certificate)?.first()?.1)?;
         let (is_version_3, rest) = match signed.as_slice() {
@@ -48,7 +49,7 @@ impl<'d> Fields<'d> {
         let mut extensions = Vec::new();
         for (_, list) in optional.iter().filter(|(tag, _)| is_version_3 && *tag == EXTENSIONS) {
             for (_, extension) in sequence(list)? {
-                // The flag "critical" may stand between the two.
+                // The flag "critical" may stand between the OID and the value.
                 let [(OBJECT_ID, id), .., (OCTETS, value)] = elements(extension)?[..] else { return None };
                 extensions.push((id, value));
             }
@@ -72,17 +73,20 @@ impl<'d> Fields<'d> {
         self.list(id::POLICIES).into_iter().filter_map(|(_, policy)| Some(element(policy)?.0.1)).collect()
     }
 
-    /// Whether `requireExplicitPolicy` applies to a chain with so many certificates below this one.
+    /// Returns whether this certificate's `requireExplicitPolicy` takes effect in a chain that has `below` certificates
+    /// below it.
     pub fn requires_policy(&self, below: usize) -> bool {
         matches!(self.list(id::POLICY_CONSTRAINTS).first(), Some((0x80, [skipped])) if usize::from(*skipped) <= below)
     }
 
-    /// For a signature by RSA-PSS: whether its parameters name SHA-256, SHA-384 or SHA-512. The default is SHA-1.
+    /// Returns whether the parameters of the certificate's RSA-PSS signature name SHA-256, SHA-384 or SHA-512. Their
+    /// default is SHA-1.
     pub fn is_pss_with_sha2(&self) -> bool {
         matches!(self.pss_hash(), Some([1..=3]))
     }
 
-    /// What follows [`id::HASHES`] in the identifier of the hash that the parameters of RSA-PSS name.
+    /// Returns the rest of the OID, after [`id::HASHES`], of the hash in the RSA-PSS parameters. `None` if they name no
+    /// hash with that prefix.
     fn pss_hash(&self) -> Option<&'d [u8]> {
         let (_, parameters) = *elements(self.algorithm)?.get(1)?;
         let ((FIRST_OPTION, hash), _) = element(parameters)? else { return None };
@@ -95,13 +99,13 @@ impl<'d> Fields<'d> {
         self.extensions.iter().find(|(own, _)| *own == id).map(|(_, value)| *value)
     }
 
-    /// The entries of an extension that is a sequence.
+    /// Returns the elements of the extension `id`. Empty if the extension is missing or is not a DER sequence.
     fn list(&self, id: &[u8]) -> Vec<Element<'d>> {
         self.extension(id).and_then(sequence).unwrap_or_default()
     }
 }
 
-/// The first element, and the bytes after it.
+/// Splits `data` into its first DER element and the bytes after it. `None` if it is malformed.
 fn element(data: &[u8]) -> Option<(Element<'_>, &[u8])> {
     let [tag, first, rest @ ..] = data else { return None };
     let (length, rest) = match first {
@@ -128,7 +132,7 @@ fn elements(mut data: &[u8]) -> Option<Vec<Element<'_>>> {
     Some(found)
 }
 
-/// The elements within the sequence that `data` is.
+/// Returns the elements of the DER sequence `data`, or `None` if `data` is not exactly one sequence.
 fn sequence(data: &[u8]) -> Option<Vec<Element<'_>>> {
     let ((SEQUENCE, content), []) = element(data)? else { return None };
     elements(content)

@@ -1,4 +1,4 @@
-//! One's own certificate and key.
+//! The certificate and private key that this side presents in a handshake.
 
 use std::fmt;
 
@@ -13,10 +13,10 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::roots::blocks;
 
-/// The smallest RSA key that Go works with.
+/// The smallest RSA key size, in bits, that Go accepts.
 pub const RSA_BITS_MIN: u32 = 1024;
 
-/// A certificate, those that are sent along with it, and its key.
+/// A certificate, the intermediate certificates that are sent with it, and its private key.
 #[derive(Clone)]
 pub struct Identity {
     certificate: X509,
@@ -31,10 +31,11 @@ impl fmt::Debug for Identity {
 }
 
 impl Identity {
-    /// Each text may hold other blocks too.
+    /// Reads a certificate chain and its private key from PEM texts. Each text may contain other blocks too.
     ///
     /// # Errors
-    /// A block is missing or unusable, or the two do not match. The text holds nothing of the key.
+    /// A block is missing or unusable, or the key does not match the certificate. The message contains nothing of the
+    /// key.
     pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, String> {
         let chain: Result<Vec<X509>, _> =
             blocks::<CertificateDer<'_>>(certificate).map(|der| X509::from_der(&der)).collect();
@@ -60,7 +61,8 @@ impl Identity {
     }
 }
 
-/// OpenSSL's own PEM reader would ask the terminal for the password of an encrypted key.
+/// Reads the first private key in `pem`. OpenSSL's own PEM reader is avoided, because it would ask the terminal for the
+/// password of an encrypted key.
 fn private_key(pem: &[u8]) -> Result<PKey<Private>, &'static str> {
     match blocks::<PrivateKeyDer<'_>>(pem).next() {
         Some(der) => PKey::private_key_from_der(der.secret_der()).map_err(|_| "failed to parse private key"),
@@ -71,7 +73,7 @@ fn private_key(pem: &[u8]) -> Result<PKey<Private>, &'static str> {
     }
 }
 
-/// Whether Go works with such a key. The error continues a sentence about the key.
+/// Checks that Go supports the type and size of `key`. The error is the end of a sentence that begins with "the key".
 pub(super) fn check_key(key: &PKeyRef<impl HasPublic>) -> Result<(), String> {
     const CURVES: [Nid; 4] = [Nid::SECP224R1, Nid::X9_62_PRIME256V1, Nid::SECP384R1, Nid::SECP521R1];
 

@@ -1,4 +1,5 @@
-//! TLS for every role, on OpenSSL, accepting and refusing what Go's `crypto/tls` and `crypto/x509` do by default.
+//! TLS for all clients and servers, built on OpenSSL. It accepts and refuses what Go's `crypto/tls` and `crypto/x509`
+//! do by default.
 //!
 //! Versions, cipher suites, curves and signatures are all set here, so the system's `openssl.cnf` does not choose them.
 //! `tests/reports/cases/certificates.py` compares the result with Alertmanager.

@@ -1,4 +1,4 @@
-//! The name that a client asks for, and whether a certificate has it.
+//! The server name that a client asks for, and how it is matched against a certificate.
 //!
 //! OpenSSL's own comparison refuses wildcards that Go accepts, such as `*.internal` and `*.my_team.example.org`.
 
@@ -18,7 +18,7 @@ pub(super) enum AlternativeName<'d> {
 }
 
 impl<'d> AlternativeName<'d> {
-    /// `None` for a name of another kind, or one that cannot be read.
+    /// Converts `name`. Returns `None` if it is of another kind or cannot be read.
     pub fn of(name: &'d GeneralNameRef) -> Option<Self> {
         if let Some(bytes) = name.ipaddress() {
             let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
@@ -38,7 +38,7 @@ impl fmt::Display for AlternativeName<'_> {
     }
 }
 
-/// A host name or an IP address.
+/// The host name or IP address that a server's certificate must be valid for.
 #[derive(Clone, Debug)]
 pub struct ServerName(Kind);
 
@@ -49,7 +49,7 @@ enum Kind {
 }
 
 impl ServerName {
-    /// `None` if the text cannot be sent as a name.
+    /// Parses `text` as an IP address or a host name. `None` if it is empty, too long or has control characters.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
@@ -63,7 +63,7 @@ impl ServerName {
         can_be_sent.then(|| ServerName(Kind::Host(host.to_owned())))
     }
 
-    /// For SNI, which carries no addresses.
+    /// Returns the host name to send by SNI, or `None` for an IP address, which SNI cannot carry.
     pub(super) fn host(&self) -> Option<&str> {
         match &self.0 {
             Kind::Host(host) => Some(host),
@@ -97,7 +97,8 @@ impl fmt::Display for ServerName {
     }
 }
 
-/// A star stands for the whole first label of a well-formed name.
+/// Returns whether `host` matches the wildcard `pattern`. The star stands for exactly the first label, and `host` must
+/// be well-formed.
 fn matches_wildcard(host: &str, pattern: &str) -> bool {
     let is_label = |label: &str| {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';

@@ -7,18 +7,19 @@ use tokio::time::Instant;
 
 use crate::base::clock::Clock;
 
-/// A peer with the wrong certificate tries again for ever.
+/// The minimum time between two warnings about the same peer and reason. A peer with the wrong certificate retries for
+/// ever.
 const AGAIN_AFTER: Duration = Duration::from_mins(10);
-/// Limit of warnings within that time.
+/// The maximum number of warnings within [`AGAIN_AFTER`], over all peers.
 const WARNINGS_MAX: usize = 32;
 
-/// When each peer and reason was last a warning.
+/// A rate-limited log of failed TLS handshakes. It remembers when it last warned about each peer and reason.
 #[derive(Debug, Default)]
 pub struct Refusals(Mutex<BTreeMap<(IpAddr, String), Instant>>);
 
 impl Refusals {
-    /// A warning for a new refusal. Repeats, and connections that merely end as those of health checks do, are logged
-    /// at level `debug`.
+    /// Logs a failed handshake with `peer`. A new refusal is a warning. Repeats, and connections that merely close, as
+    /// health checks do, are logged at level `debug`.
     pub fn log(&self, component: &'static str, peer: IpAddr, error: &io::Error) {
         let peer = peer.to_canonical();
         if error.kind() == io::ErrorKind::InvalidData && self.is_due(peer, error.to_string()) {

@@ -1,4 +1,4 @@
-//! The certificates that are trusted.
+//! The trusted root certificates, from a CA file or from the system.
 
 use std::{
     collections::BTreeSet,
@@ -13,7 +13,7 @@ use rustls_pki_types::{CertificateDer, pem::PemObject};
 use super::fields::Fields;
 use crate::{base::files::read_config, net::settings::encoding};
 
-/// Where distributions keep their bundle.
+/// The paths at which distributions keep their CA bundle.
 const SYSTEM_FILES: [&str; 6] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
@@ -24,9 +24,10 @@ const SYSTEM_FILES: [&str; 6] = [
 ];
 const SYSTEM_FOLDERS: &str = "/etc/ssl/certs:/etc/pki/tls/certs";
 
-/// Trusted certificates: authorities of any level, or a peer's own. OpenSSL parses one only when a chain names it.
+/// A set of trusted certificates. Each may be a root CA, an intermediate CA or a peer's own certificate. OpenSSL parses
+/// one only when a chain names it as an issuer.
 pub struct Roots {
-    /// Subject and certificate, as DER.
+    /// The subject and the whole encoding of each certificate, both as DER.
     certificates: BTreeSet<(Vec<u8>, Vec<u8>)>,
     is_system: bool,
 }
@@ -38,14 +39,14 @@ impl fmt::Debug for Roots {
 }
 
 impl Roots {
-    /// `None` if the text has no certificate.
+    /// Reads all certificates in `pem`. Returns `None` if it has none.
     #[must_use]
     pub fn from_pem(pem: &[u8]) -> Option<Arc<Self>> {
         let certificates: BTreeSet<_> = with_subjects(pem).collect();
         (!certificates.is_empty()).then(|| Arc::new(Roots { certificates, is_system: false }))
     }
 
-    /// The system's, read at the first call.
+    /// Returns the system's root certificates, which are read at the first call.
     pub fn system() -> Arc<Self> {
         static SYSTEM: OnceLock<Arc<Roots>> = OnceLock::new();
 
@@ -61,7 +62,8 @@ impl Roots {
         Arc::clone(SYSTEM.get_or_init(load))
     }
 
-    /// One bundle and all files of some folders. As in Go, to name the one does not turn off the other.
+    /// Reads the CA bundle `file` and all files in the colon-separated `folders`. `None` selects the system's default.
+    /// As in Go, overriding one of the two does not turn off the other.
     pub(super) fn read(file: Option<&str>, folders: Option<&str>) -> Self {
         let files = file.map_or(SYSTEM_FILES.to_vec(), |file| vec![file]);
         let bundle = files.iter().find_map(|file| read_config(file).ok());
@@ -76,21 +78,22 @@ impl Roots {
         Roots { certificates, is_system: true }
     }
 
-    /// The certificates with this subject, as DER.
+    /// Returns the DER encodings of the certificates with the DER-encoded `subject`.
     pub(super) fn named<'a>(&'a self, subject: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
         let from = self.certificates.range((subject.to_vec(), Vec::new())..);
         from.take_while(move |(own, _)| own == subject).map(|(_, der)| der.as_slice())
     }
 
-    /// Those that a server names when it asks for a certificate. The system's are too many.
+    /// Returns the certificates that a server lists as acceptable CAs when it asks for a client certificate. The
+    /// system's roots are not listed, because they are too many.
     pub(super) fn to_announce(&self) -> impl Iterator<Item = X509> {
         let announced = if self.is_system { None } else { Some(&self.certificates) };
         announced.into_iter().flatten().flat_map(|(_, der)| X509::from_der(der))
     }
 }
 
-/// Every block of one kind in the text. As in Go, other text and broken blocks are skipped, and white space may end a
-/// line.
+/// Returns every PEM block of the kind `T` in `pem`. As in Go, other text and broken blocks are skipped, and white
+/// space may end a line.
 pub(super) fn blocks<T: PemObject>(pem: &[u8]) -> impl Iterator<Item = T> {
     let text = encoding::any_text(pem);
     let lines: Vec<&str> = text.split(['\r', '\n']).map(str::trim_end).collect();

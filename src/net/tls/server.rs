@@ -1,4 +1,4 @@
-//! The accepting side.
+//! The server side of TLS.
 
 use std::{io, sync::Arc};
 
@@ -20,14 +20,15 @@ use crate::net::settings::TlsVersion;
 #[derive(Debug)]
 pub struct ServerOptions<'a> {
     pub versions: Versions,
-    /// Go's names; empty: its defaults. As in Go, they do not apply to TLS 1.3.
+    /// The allowed cipher suites, by Go's names. Empty selects Go's defaults. As in Go, the list does not apply to TLS
+    /// 1.3.
     pub cipher_suites: &'a [String],
-    /// Go's names; empty: its defaults.
+    /// The allowed curves, by Go's names. Empty selects Go's defaults.
     pub curves: &'a [String],
     pub prefer_server_order: bool,
-    /// One of [`super::alpn`].
+    /// The application protocols to accept, one of the lists in [`super::alpn`].
     pub alpn: &'static [u8],
-    /// `None`: clients are not asked for a certificate.
+    /// The requirements for client certificates. With `None`, clients are not asked for one.
     pub clients: Option<ClientCheck>,
 }
 
@@ -35,9 +36,10 @@ pub struct ServerOptions<'a> {
 #[derive(Debug)]
 pub struct ClientCheck {
     pub is_required: bool,
-    /// `None`: any certificate, as long as the client has its key.
+    /// The roots that a client's certificate must lead to. `None` accepts any certificate, as long as the client has
+    /// its key.
     pub roots: Option<Arc<Roots>>,
-    /// With a list, a client needs a certificate with one of these alternative names.
+    /// If set, a client needs a certificate with one of these subject alternative names.
     pub allowed_names: Option<Vec<String>>,
 }
 
@@ -50,8 +52,10 @@ pub struct Server {
 }
 
 impl Server {
+    /// Creates a server that presents `identity`.
+    ///
     /// # Errors
-    /// A cipher suite or curve is unknown, or none is left.
+    /// A cipher suite or curve in `options` is unknown, or none of them is usable.
     pub fn new(identity: Identity, options: ServerOptions<'_>) -> Result<Self, String> {
         let mut builder = builder(&options).map_err(|error| library_text(&error))?;
         restrict_suites(&mut builder, options.cipher_suites, options.versions)?;
@@ -59,7 +63,7 @@ impl Server {
         Ok(Server { context: builder.build(), identity, clients: options.clients.map(Arc::new) })
     }
 
-    /// Does the handshake over `io`.
+    /// Does the TLS handshake with a client over `io`.
     ///
     /// # Errors
     /// `InvalidData` if either side refused, else the error of `io`.

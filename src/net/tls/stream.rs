@@ -16,11 +16,12 @@ use super::{
     verify::Verdict,
 };
 
-/// TLS over `S`, after the handshake. As in Go, it may end without `close_notify`.
+/// A TLS connection over `S`, after the handshake. As in Go, the peer may end it without `close_notify`.
 #[derive(Debug)]
 pub struct Stream<S> {
     inner: SslStream<S>,
-    /// A second shutdown would wait for the peer's `close_notify`.
+    /// Whether the stream has been shut down. A second shutdown is skipped, because it would wait for the peer's
+    /// `close_notify`.
     is_shut_down: bool,
 }
 
@@ -50,7 +51,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
         self.inner.get_ref()
     }
 
-    /// Empties the thread's error queue: OpenSSL would blame this connection for what another one left there.
+    /// Clears OpenSSL's error queue for this thread, and returns the inner stream. Otherwise OpenSSL would report an
+    /// error that another connection left there.
     fn ready(&mut self) -> Pin<&mut SslStream<S>> {
         drop(ErrorStack::get());
         Pin::new(&mut self.inner)

@@ -39,7 +39,8 @@ fn authority(name: &str, issuer: Option<&Authority>, change: impl FnOnce(&mut Ce
 /// A chain and a key, as PEM.
 struct Peer(String, String);
 
-/// `issuers`: from the direct one upwards. All are sent.
+/// Creates a peer whose certificate is signed by the first of `issuers`. They are listed from the direct issuer
+/// upwards, and the peer sends them all.
 fn peer(issuers: &[&Authority], change: impl FnOnce(&mut CertificateParams)) -> Peer {
     let mut params = CertificateParams::new([NAME.to_owned()]).unwrap();
     let key = KeyPair::generate().unwrap();
@@ -50,7 +51,7 @@ fn peer(issuers: &[&Authority], change: impl FnOnce(&mut CertificateParams)) -> 
 }
 
 impl Peer {
-    /// Without a check that the key is the certificate's.
+    /// Converts the chain and key for rustls, without checking that the key matches the certificate.
     fn for_rustls(&self) -> Arc<SingleCertAndKey> {
         let chain = CertificateDer::pem_slice_iter(self.0.as_bytes()).map(Result::unwrap).collect();
         let key = any_supported_type(&PrivateKeyDer::from_pem_slice(self.1.as_bytes()).unwrap()).unwrap();
@@ -77,7 +78,7 @@ fn options<'a>() -> ServerOptions<'a> {
     }
 }
 
-/// Our client's handshake with `server`. `roots`: `None` skips verification.
+/// Runs our client's handshake with `server`, trusting the PEM `roots`. `None` skips verification.
 async fn connect(server: &Peer, roots: Option<&str>, version: Version) -> io::Result<()> {
     let config = rustls::ServerConfig::builder_with_provider(default_provider().into());
     let config = config.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
@@ -91,7 +92,7 @@ async fn connect(server: &Peer, roots: Option<&str>, version: Version) -> io::Re
     tokio::join!(client.connect(&name, near), acceptor.accept(far)).0.map(drop)
 }
 
-/// Our server's handshake with `client`. `roots`: `None` accepts any certificate.
+/// Runs our server's handshake with `client`, trusting the PEM `roots`. `None` accepts any certificate.
 async fn accept(client: &Peer, roots: Option<&str>, version: Version) -> io::Result<()> {
     let own_authority = authority("own", None, |_| {});
     let own = peer(&[&own_authority], |_| {});
@@ -110,7 +111,8 @@ async fn accept(client: &Peer, roots: Option<&str>, version: Version) -> io::Res
     tokio::join!(server.accept(near), connector.connect(NAME.try_into().unwrap(), far)).0.map(drop)
 }
 
-/// In both roles and versions. `refusal`: a part of the error, or `None` for success.
+/// Asserts the result of handshakes with `peer` as server and as client, in TLS 1.2 and 1.3. `refusal` is a part of the
+/// expected error, or `None` for success.
 async fn expect(peer: &Peer, roots: Option<&str>, refusal: Option<&str>) {
     for version in [&TLS12, &TLS13] {
         for result in [connect(peer, roots, version).await, accept(peer, roots, version).await] {

@@ -1,8 +1,8 @@
 //! Decides whether a peer's certificates are accepted.
 //!
-//! OpenSSL checks signatures, dates, critical extensions and name constraints. But it follows only the first issuer of
-//! a name that a peer sends, and has its own ideas of who may issue and of key usages. So each path is tried here, by
-//! Go's rules.
+//! OpenSSL checks signatures, dates, critical extensions and name constraints. But of several issuers with the same
+//! name it follows only the first, and its rules for issuers and key usages differ from Go's. So this module tries each
+//! path itself, by Go's rules.
 
 use std::{
     fmt::{self, Write as _},
@@ -30,19 +30,19 @@ use super::{
     name::AlternativeName,
 };
 
-/// Limit of what an error quotes from a certificate.
+/// The maximum number of characters that an error quotes from a certificate.
 const QUOTED_CHARS_MAX: usize = 200;
-/// As in Go, the search for a path ends after so many signatures.
+/// The maximum number of signatures that are checked in the search for a path to a root, as in Go.
 const SIGNATURES_MAX: usize = 100;
 
-/// `X509_V_ERR_CERT_NOT_YET_VALID` and `X509_V_ERR_CERT_HAS_EXPIRED`.
+/// OpenSSL's error codes `X509_V_ERR_CERT_NOT_YET_VALID` and `X509_V_ERR_CERT_HAS_EXPIRED`.
 const OUT_OF_DATE: [i32; 2] = [9, 10];
 
 /// Why a certificate is not accepted.
 #[derive(Clone, Debug)]
 pub(super) struct Refusal {
     text: String,
-    /// Chooses the alert that the peer gets. `None`: "unknown certificate authority".
+    /// The OpenSSL error that selects the TLS alert for the peer. `None` sends "unknown certificate authority".
     code: Option<X509VerifyResult>,
 }
 
@@ -51,7 +51,7 @@ impl Refusal {
         Refusal { text: text.into(), code: None }
     }
 
-    /// For a fault that has nothing to do with the authority.
+    /// Creates a refusal that is not about the issuer, such as for a wrong name, a wrong key usage or a weak key.
     fn of_use(text: String) -> Self {
         Refusal { text, code: Some(X509VerifyResult::APPLICATION_VERIFICATION) }
     }
@@ -69,19 +69,22 @@ impl From<ErrorStack> for Refusal {
     }
 }
 
-/// Gets the peer's own certificate, followed by the others that it sent.
+/// A function that accepts or refuses a peer's certificates. It gets the peer's own first, followed by the others that
+/// the peer sent.
 type Check = dyn Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync;
 
-/// The check of one handshake.
+/// Runs a certificate check for one handshake, and keeps its result.
 #[derive(Clone)]
 pub(super) struct Verdict {
     check: Arc<Check>,
-    /// What the check said during the handshake; `None` inside if it has to be repeated afterwards.
+    /// The result of the check during the handshake, once it has run. An inner `None` means that it must be repeated
+    /// after the handshake.
     early: Arc<OnceLock<Option<Result<(), Refusal>>>>,
 }
 
 impl Verdict {
-    /// Lets `check` decide in the handshake of `ssl`, so that a refused peer learns why.
+    /// Installs `check` as the verify callback of `ssl`. It thus runs during the handshake, and a refused peer gets an
+    /// alert with the reason.
     pub fn ask(
         ssl: &mut SslRef,
         mode: SslVerifyMode,
@@ -103,23 +106,24 @@ impl Verdict {
         verdict
     }
 
-    /// Why the check has ended the handshake, if it has.
+    /// Returns the refusal with which the check ended the handshake, or `None` if it did not.
     pub fn refusal(&self) -> Option<Refusal> {
         self.early.get()?.clone()?.err()
     }
 
-    /// The last word, after a handshake that has succeeded.
+    /// Returns the final result after OpenSSL has completed the handshake. It runs the check now if that could not
+    /// decide earlier.
     pub fn conclude(&self, ssl: &SslRef) -> Result<(), Refusal> {
         match (self.early.get().cloned().flatten(), ssl.peer_certificate()) {
             (Some(verdict), _) => verdict,
             (None, Some(own)) => self.judge([&*own].into_iter().chain(ssl.peer_cert_chain().into_iter().flatten())),
-            // OpenSSL has refused a client without a certificate if it needs one.
+            // If a certificate is required, OpenSSL has already refused a client without one.
             (None, None) if ssl.is_server() => Ok(()),
             (None, None) => Err(no_certificate()),
         }
     }
 
-    /// The verdict during the handshake; `None` if it has to wait for the handshake's end.
+    /// Runs the check during the handshake. Returns `None` if the decision has to wait until the handshake is over.
     fn judge_early(&self, context: &X509StoreContextRef) -> Option<Result<(), Refusal>> {
         let ssl = X509StoreContext::ssl_idx().ok().and_then(|index| context.ex_data(index));
         if let Some(sent) = ssl.filter(|ssl| !ssl.is_server()).and_then(SslRef::peer_cert_chain) {
@@ -167,7 +171,7 @@ impl<'d> Certificate<'d> {
     }
 }
 
-/// The check of a server's certificate.
+/// Checks that a server's `chain` is valid for `name` and leads to one of `roots`.
 pub(super) fn server(chain: &[Certificate<'_>], roots: &Roots, name: &ServerName) -> Result<(), Refusal> {
     let names = first(chain)?.alternative_names();
     if names.is_empty() {
@@ -184,7 +188,7 @@ pub(super) fn server(chain: &[Certificate<'_>], roots: &Roots, name: &ServerName
     trusted(chain, roots, (X509ExtendedKeyUsage::SSL_SERVER, "serverAuth"))
 }
 
-/// The check of a client's certificate.
+/// Checks a client's `chain` against the roots and the allowed names in `check`.
 pub(super) fn client(chain: &[Certificate<'_>], check: &ClientCheck) -> Result<(), Refusal> {
     if let Some(roots) = &check.roots {
         trusted(chain, roots, (X509ExtendedKeyUsage::SSL_CLIENT, "clientAuth"))?;
@@ -201,7 +205,8 @@ pub(super) fn client(chain: &[Certificate<'_>], check: &ClientCheck) -> Result<(
 /// An extended key usage, and its name.
 type Usage = (X509ExtendedKeyUsage, &'static str);
 
-/// Whether the first certificate is a root, or some part of the chain leads to one.
+/// Checks that the first certificate of `chain` is one of `roots` or has a valid path to one, and that it allows
+/// `usage`.
 fn trusted(chain: &[Certificate<'_>], roots: &Roots, usage: Usage) -> Result<(), Refusal> {
     let own = first(chain)?;
     check_strength(own)?;
@@ -259,7 +264,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Each certificate of `path` is signed by the next, and the last one by `root`.
+/// Checks `path` and its `root` by Go's rules. The caller has verified that each certificate is signed by the next, and
+/// the last one by `root`.
 fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -> Result<(), Refusal> {
     let whole = [path, &[root]].concat();
     for certificate in path {
@@ -269,8 +275,8 @@ fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -
         check_issuer(issuer, between, between + 1 == path.len())?;
     }
 
-    // OpenSSL sees together only what name constraints cover. It would refuse an authority that was renewed under
-    // another serial number, or that has version 1 and an issuer of its own.
+    // Only the certificates that name constraints cover go to OpenSSL as a chain, and the others one by one. In a chain
+    // it would refuse a CA that was renewed under another serial number, or a version 1 CA that is not self-signed.
     let constrained = whole.iter().rposition(|certificate| certificate.fields.has(id::NAME_CONSTRAINTS)).unwrap_or(0);
     let (together, apart) = whole.split_at(constrained + 1);
     validate(together)?;
@@ -284,7 +290,7 @@ fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -
     check_policy(path)
 }
 
-/// OpenSSL's validation of a path whose last certificate is trusted.
+/// Lets OpenSSL validate `path`, with its last certificate as the trust anchor.
 fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     let own = path.first().ok_or_else(no_certificate)?;
     let (top, below) = path.split_last().ok_or_else(no_certificate)?;
@@ -310,7 +316,7 @@ fn validate(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     })?
 }
 
-/// Says in words why OpenSSL has refused a certificate.
+/// Converts OpenSSL's verification error `code` for the certificate `at_fault` into a readable refusal.
 fn library_refusal(code: X509VerifyResult, at_fault: &X509Ref) -> Refusal {
     let name = common_name(at_fault);
     let text = if OUT_OF_DATE.contains(&code.as_raw()) {
@@ -346,11 +352,12 @@ fn check_algorithm(certificate: &Certificate<'_>) -> Result<(), Refusal> {
     }
 }
 
-/// `between`: the number of certificates between this one and the peer's own.
+/// Checks that `issuer` may sign certificates. `between` is the number of intermediates between it and the peer's own
+/// certificate.
 fn check_issuer(issuer: &Certificate<'_>, between: usize, is_root: bool) -> Result<(), Refusal> {
     let refuse = |why: &str| Err(Refusal::new(format!("certificate {} {why}", issuer.name())));
 
-    // A certificate before version 3 cannot say that it is an authority. Only trust makes it one.
+    // A certificate before version 3 cannot declare itself a CA, so it counts as one only if it is a trusted root.
     let is_authority = if issuer.x509.version() == 2 { issuer.fields.is_authority() } else { is_root };
     if !is_authority {
         return refuse("is not authorized to sign other certificates: reissue it with basicConstraints=CA:TRUE");
@@ -380,7 +387,8 @@ fn check_usage(certificate: &Certificate<'_>, (usage, name): Usage) -> Result<()
     )))
 }
 
-/// Where an authority demands a policy, all certificates must share one. Unlike Go, this follows no policy mappings.
+/// Checks that all certificates of `path` share a certificate policy, if one of them requires that. Unlike Go, it
+/// follows no policy mappings.
 fn check_policy(path: &[&Certificate<'_>]) -> Result<(), Refusal> {
     if !path.iter().enumerate().any(|(below, certificate)| certificate.fields.requires_policy(below)) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! W3C trace context (the headers `traceparent` and `tracestate`), and sampling. Pure.
+//! W3C trace context (the headers `traceparent` and `tracestate`), and sampling. This module does no I/O.
 
 use std::sync::Arc;
 
@@ -6,9 +6,9 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 
 pub const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
-/// The length of `tracestate` that the specification asks to propagate. A longer value is dropped.
+/// The maximum length of a `tracestate` that is propagated, as the specification asks. A longer value is dropped.
 const STATE_BYTES_MAX: usize = 512;
-/// `00-` trace `-` span `-` flags.
+/// The length of a `traceparent` of version 0, which has the form `00-TRACE-SPAN-FLAGS`.
 const HEADER_LEN: usize = 55;
 const SAMPLED: u8 = 1;
 
@@ -18,7 +18,7 @@ pub struct Context {
     pub(super) trace: [u8; 16],
     pub(super) span: [u8; 8],
     pub(super) sampled: bool,
-    /// `tracestate`, passed on unchanged.
+    /// The value of the header `tracestate`, which is passed on unchanged.
     pub(super) state: Option<Arc<str>>,
 }
 
@@ -95,7 +95,7 @@ impl Sampler {
     }
 }
 
-/// The specification allows lower-case digits only.
+/// Decodes `text` into `N` bytes. As the specification requires, only lower-case hexadecimal digits are accepted.
 fn from_hex<const N: usize>(text: &[u8]) -> Option<[u8; N]> {
     let mut bytes = [0; N];
     hex::decode_to_slice(text, &mut bytes).ok()?;

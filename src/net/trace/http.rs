@@ -72,7 +72,7 @@ pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
 
     if span.is_recording() {
         span.set("http.request.method", method.as_str());
-        // A text that is not a URL may be a secret from the wrong file.
+        // A text without `://` is not recorded, because it may be a secret that was read from the wrong file.
         if url.contains("://") {
             set_server(&span, url);
         }
@@ -80,7 +80,7 @@ pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     span
 }
 
-/// The host and port of a URL, or of a `Host` header.
+/// Returns the host and port of `url`, which may also be the value of a `Host` header.
 fn host_and_port(url: &str) -> (&str, Option<u16>) {
     let parts = Parts::split(url);
     let host = if url.contains("://") { parts.host.unwrap_or_default() } else { url };

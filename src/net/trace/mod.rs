@@ -1,10 +1,10 @@
-//! Spans of what the program does.
+//! Distributed tracing: records spans of what the program does.
 //!
 //! Modules open a [`Span`] where work begins and drop it where it ends; the [`Tracer`] decides which traces are
-//! recorded. Finished spans go into a bounded [`Queue`] that the exporter (`otlp`) empties; nothing waits for it. Where
-//! nothing is recorded, opening a span costs one atomic read.
+//! recorded. Finished spans go into a bounded [`Queue`], which the exporter (`otlp`) empties in the background. While
+//! tracing is off, opening a span costs one atomic read.
 //!
-//! Nothing here knows alerts or routes: names and attributes come from where the work is done.
+//! This module knows nothing of alerts or routes. Its callers supply the names and attributes of spans.
 
 mod context;
 mod http;
@@ -46,13 +46,13 @@ use crate::base::{
 #[repr(u8)]
 enum Level {
     Nothing = 0,
-    /// Traces that a caller has sampled.
+    /// Only the traces that a remote caller has sampled.
     Parents = 1,
-    /// Also a fraction of the traces that start here.
+    /// The traces that a remote caller has sampled, and a fraction of those that start in this process.
     Roots = 2,
 }
 
-/// Opens spans. Clones are the same tracer.
+/// Opens spans and decides which traces are recorded. Clones share their state.
 #[derive(Clone)]
 pub struct Tracer(Option<Arc<Inner>>);
 
@@ -71,13 +71,13 @@ impl fmt::Debug for Tracer {
 }
 
 impl Tracer {
-    /// Never records anything.
+    /// Returns a tracer that never records anything.
     #[must_use]
     pub fn off() -> Self {
         Tracer(None)
     }
 
-    /// Records nothing until [`Tracer::record`] gives it a queue.
+    /// Creates a tracer that records nothing until [`Tracer::record`] gives it a queue.
     #[must_use]
     pub fn new(clock: &Clock, random: &Random) -> Self {
         Tracer(Some(Arc::new(Inner {
@@ -89,8 +89,8 @@ impl Tracer {
         })))
     }
 
-    /// From now on finished spans go into `queue`: those of traces that other processes record, and this fraction of
-    /// the traces that begin here.
+    /// Starts recording finished spans into `queue`. It records the traces that a remote caller has sampled, and
+    /// `fraction` of the traces that start in this process.
     pub(crate) fn record(&self, queue: Arc<Queue>, fraction: f64) {
         let Some(inner) = &self.0 else { return };
         inner.queue.store(Some(queue));
@@ -101,20 +101,20 @@ impl Tracer {
         inner.level.store(level as u8, Ordering::Release);
     }
 
-    /// Opens no span from now on, and drops those that are still open when they end.
+    /// Stops recording. No further spans are opened, and open spans are discarded when they end.
     pub(crate) fn stop(&self) {
         let Some(inner) = &self.0 else { return };
         inner.level.store(Level::Nothing as u8, Ordering::Release);
         inner.queue.store(None);
     }
 
-    /// Whether anything may be traced.
+    /// Returns whether tracing is enabled.
     #[must_use]
     pub fn is_on(&self) -> bool {
         self.level() != Level::Nothing as u8
     }
 
-    /// `None` while nothing may be traced.
+    /// Returns the tracer's state, or `None` while tracing is off.
     fn active(&self) -> Option<&Arc<Inner>> {
         if self.is_on() { self.0.as_ref() } else { None }
     }
@@ -123,7 +123,7 @@ impl Tracer {
         self.0.as_ref().map_or(Level::Nothing as u8, |inner| inner.level.load(Ordering::Relaxed))
     }
 
-    /// Starts a trace, subject to sampling.
+    /// Opens the root span of a new trace at `start`. The sampler decides whether it is recorded.
     #[must_use]
     pub fn root(&self, name: &'static str, start: Time) -> Span {
         match &self.0 {
@@ -156,7 +156,7 @@ impl Tracer {
 }
 
 impl Inner {
-    /// The context of a new trace.
+    /// Returns the context of a new trace, with random ids and the sampler's decision.
     fn new_trace(&self) -> Context {
         let mut trace = [0; 16];
         trace[..8].copy_from_slice(&self.random.next_u64().to_be_bytes());

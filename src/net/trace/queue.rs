@@ -12,11 +12,11 @@ use tokio::{
 use super::wire::Span;
 use crate::base::clock::Clock;
 
-/// Capacity, in spans.
+/// The maximum number of spans in the queue.
 pub(crate) const QUEUE_MAX: usize = 8192;
-/// Spans in one request.
+/// The maximum number of spans in one export request.
 pub(crate) const BATCH_MAX: usize = 512;
-/// How long a span waits for its batch to fill.
+/// The maximum time that a span waits for its batch to fill.
 const DELAY_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Queue {
     state: Mutex<State>,
     /// Counts the spans that were dropped.
     lost: Option<IntCounter>,
-    /// Signals the first span, a full batch, or closing.
+    /// Wakes the exporter when the first span arrives, when a batch is full, and when the queue is closed.
     wake: Notify,
 }
 
@@ -32,18 +32,18 @@ pub(crate) struct Queue {
 struct State {
     spans: VecDeque<Span>,
     closed: bool,
-    /// Since the last [`Queue::take_dropped`].
+    /// The number of spans dropped since the last [`Queue::take_dropped`].
     dropped: u64,
 }
 
 impl Queue {
-    /// A queue that counts what it drops.
+    /// Creates a queue that counts its dropped spans in `lost`.
     pub fn counting(lost: IntCounter) -> Self {
         Queue { lost: Some(lost), ..Queue::default() }
     }
 
-    /// Adds a span. When the queue is full, the oldest one is dropped for it; a closed queue drops the new one. Returns
-    /// `false` if one was dropped.
+    /// Adds `span`. A full queue evicts its oldest span, and a closed queue drops the new one. Returns `false` if a
+    /// span was lost.
     pub fn push(&self, span: Span) -> bool {
         let mut state = self.lock();
         let is_kept = state.spans.len() < QUEUE_MAX && !state.closed;
@@ -78,12 +78,12 @@ impl Queue {
         self.lock().spans.len()
     }
 
-    /// How many were dropped since the last call.
+    /// Returns the number of spans dropped since the last call.
     pub fn take_dropped(&self) -> u64 {
         mem::take(&mut self.lock().dropped)
     }
 
-    /// Rejects further spans.
+    /// Closes the queue, so that it rejects further spans, and wakes the exporter.
     pub fn close(&self) {
         self.lock().closed = true;
         self.wake.notify_one();

@@ -17,9 +17,10 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// Texts of errors and attributes are cut to this.
+/// The length to which error texts and attribute values are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
-/// Span flags: whether the parent's location is known, and whether it is another process.
+/// OTLP's span flag that says that `IS_REMOTE` is meaningful. `IS_REMOTE` marks a span whose parent is in another
+/// process.
 const KNOWS_REMOTE: u32 = 1 << 8;
 const IS_REMOTE: u32 = 1 << 9;
 /// OTLP's status code for errors.
@@ -38,7 +39,7 @@ enum State {
     /// Nothing is traced.
     #[default]
     None,
-    /// Not recorded, but the context is still propagated.
+    /// The span is not recorded, but its context is still propagated.
     Unsampled(Context),
     Recording(Arc<Recording>),
 }
@@ -67,7 +68,7 @@ struct Details {
     failure: Option<String>,
 }
 
-/// The current span; an empty one if there is none.
+/// Returns the current task's span, or an empty span if there is none.
 #[must_use]
 pub fn current() -> Span {
     CURRENT.try_with(Clone::clone).unwrap_or_default()
@@ -104,7 +105,7 @@ impl Span {
         })))
     }
 
-    /// Nothing is traced here.
+    /// Returns whether this is the empty span, which neither records anything nor propagates a context.
     #[must_use]
     pub fn is_none(&self) -> bool {
         matches!(self.0, State::None)
@@ -115,7 +116,7 @@ impl Span {
         matches!(self.0, State::Recording(_))
     }
 
-    /// `None` if tracing is off.
+    /// Returns the span's trace context, or `None` for the empty span.
     #[must_use]
     pub fn context(&self) -> Option<&Context> {
         match &self.0 {
@@ -138,7 +139,7 @@ impl Span {
         }
     }
 
-    /// Runs `work` within this span.
+    /// Returns a future that runs `work` with this span as the current span.
     pub fn enter<F: Future>(&self, work: F) -> Either<F, TaskLocalFuture<Span, F>> {
         match self.0 {
             State::None => Either::Left(work),
@@ -169,7 +170,7 @@ impl Span {
         });
     }
 
-    /// Sets the error status without an event, for failures that child spans have recorded.
+    /// Sets the error status without adding an event. Use it for a failure that a child span has already recorded.
     pub fn set_error(&self, why: &str) {
         self.update(|_, details| details.failure = Some(why.to_owned()));
     }
@@ -217,7 +218,8 @@ fn nanos(time: Time) -> u64 {
 }
 
 impl Recording {
-    /// Uses the monotonic clock, so that no span ends before it starts.
+    /// Returns the current Unix time in nanoseconds. It is measured from the span's start by the monotonic clock, so
+    /// that no span ends before it starts.
     fn now(&self) -> u64 {
         let took = self.tracer.clock.monotonic().saturating_duration_since(self.began);
         nanos(self.start).saturating_add(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX))

@@ -2,7 +2,7 @@
 
 use prost::Message as _;
 
-/// `ExportTraceServiceRequest`.
+/// OTLP's `ExportTraceServiceRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct ExportRequest {
     #[prost(message, repeated, tag = "1")]
@@ -31,7 +31,7 @@ pub(crate) struct ScopeSpans {
     pub spans: Vec<Span>,
 }
 
-/// Which part of the program the spans are from.
+/// OTLP's `InstrumentationScope`: the name and version of the code that produced the spans.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Scope {
     #[prost(string, tag = "1")]
@@ -48,7 +48,7 @@ pub(crate) struct Span {
     pub span_id: Vec<u8>,
     #[prost(string, tag = "3")]
     pub trace_state: String,
-    /// Empty at a root.
+    /// The id of the parent span. Empty for a root span.
     #[prost(bytes = "vec", tag = "4")]
     pub parent_span_id: Vec<u8>,
     #[prost(string, tag = "5")]
@@ -65,7 +65,7 @@ pub(crate) struct Span {
     pub events: Vec<Event>,
     #[prost(message, optional, tag = "15")]
     pub status: Option<Status>,
-    /// The flags of W3C, and whether the parent is in another process.
+    /// The W3C trace flags, and the bits that say whether the parent is in another process.
     #[prost(fixed32, tag = "16")]
     pub flags: u32,
 }
@@ -94,7 +94,7 @@ pub(crate) struct Event {
 pub(crate) struct Status {
     #[prost(string, tag = "2")]
     pub message: String,
-    /// 2: an error.
+    /// OTLP's status code, in which 2 means an error.
     #[prost(int32, tag = "3")]
     pub code: i32,
 }
@@ -124,7 +124,7 @@ pub enum Value {
     Int(i64),
 }
 
-/// `ExportTraceServiceResponse`.
+/// OTLP's `ExportTraceServiceResponse`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct ExportResponse {
     #[prost(message, optional, tag = "1")]
@@ -175,14 +175,15 @@ impl KeyValue {
     }
 }
 
-/// The bytes of a request with these spans.
+/// Encodes an export request with `spans`.
 pub(crate) fn request(resource: &Resource, scope: &Scope, spans: Vec<Span>) -> Vec<u8> {
     let scope_spans = vec![ScopeSpans { scope: Some(scope.clone()), spans }];
     let resource_spans = vec![ResourceSpans { resource: Some(resource.clone()), scope_spans }];
     ExportRequest { resource_spans }.encode_to_vec()
 }
 
-/// How many spans the collector rejected, and why. An undecodable response counts as a full success.
+/// Decodes the collector's response `answer`, and returns how many spans it rejected and why. `None` means a full
+/// success, as which an undecodable response counts too.
 pub(crate) fn rejected(answer: &[u8]) -> Option<PartialSuccess> {
     let partial = ExportResponse::decode(answer).ok()?.partial_success?;
     (partial.rejected_spans != 0 || !partial.error_message.is_empty()).then_some(partial)

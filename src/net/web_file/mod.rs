@@ -1,7 +1,8 @@
-//! The web configuration file (`--web.config.file`, tests/alertmanager/server.md): TLS, passwords, headers, rate.
+//! The web configuration file (`--web.config.file`, tests/alertmanager/server.md): TLS, passwords, headers and the rate
+//! limit.
 //!
 //! Changes take effect without a restart: the file's metadata is checked for each request and each new TLS connection,
-//! and the file is read again when they differ. While the file is unreadable or invalid, all requests are refused
+//! and the file is read again when it has changed. While the file is unreadable or invalid, all requests are refused
 //! (500), because serving without the passwords it asks for would be unsafe. An empty file sets nothing.
 
 mod server_section;
@@ -43,7 +44,7 @@ impl WebFileError {
     }
 }
 
-/// Metadata that changes whenever a file does.
+/// The metadata of a file that is compared to detect changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stamp {
     device: u64,
@@ -68,11 +69,12 @@ impl Stamp {
     }
 }
 
-/// The file, with its settings as of the last read.
+/// The web configuration file, with a cache of its settings.
 #[derive(Debug)]
 pub(crate) struct WebFile {
     path: PathBuf,
-    /// Without a stamp if the file could not be read, which may pass although the file stays as it is.
+    /// The file's metadata at the last read, and the result of that read. The metadata is `None` after an I/O error, so
+    /// that the read is retried even if the file does not change.
     last: Mutex<Option<(Option<Stamp>, ReadResult)>>,
 }
 
@@ -83,7 +85,7 @@ impl WebFile {
         WebFile { path, last: Mutex::new(None) }
     }
 
-    /// The current settings. An unchanged file costs one `stat`.
+    /// Returns the current settings, and reads the file again if it has changed. An unchanged file costs one `stat`.
     pub fn current(&self) -> ReadResult {
         let stamp = Stamp::of(&self.path);
         let mut last = self.last.lock();
@@ -103,7 +105,8 @@ impl WebFile {
         settings
     }
 
-    /// `/metrics` is refused with all other requests, so only the log can tell.
+    /// Logs when the file's error changes from `before` to `now`. Only the log can report it, because `/metrics` is
+    /// refused like all other requests.
     fn log_change(&self, before: Option<&WebFileError>, now: Option<&WebFileError>) {
         if before == now {
             return;
@@ -118,7 +121,7 @@ impl WebFile {
 
     fn read(&self) -> Result<Settings, WebFileError> {
         let bytes = files::read_config(&self.path).map_err(|error| match error.kind() {
-            // This lasts as long as the file stays, so it is not read again for each request.
+            // This error lasts until the file changes, so it is reported as a kind that is cached.
             io::ErrorKind::FileTooLarge => WebFileError::setting(format!("{}: {error}", self.path.display())),
             _ => WebFileError::read(&self.path, &error),
         })?;

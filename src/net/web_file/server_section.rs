@@ -1,5 +1,5 @@
-//! The section `tls_server_config` for other files that have one (`--cluster.tls-config`). It is read, checked and
-//! built as in the web configuration file.
+//! The `tls_server_config` section for use in other files (`--cluster.tls-config`). It is parsed, validated and built
+//! as in the web configuration file.
 
 use std::path::Path;
 
@@ -11,12 +11,12 @@ use super::{
 };
 use crate::net::tls::{Server, alpn};
 
-/// The section as read from the file, not checked yet.
+/// A `tls_server_config` section as it was parsed, before validation.
 #[derive(Deserialize)]
 #[serde(transparent)]
 pub(crate) struct ServerSection(TlsSection);
 
-/// The checked section.
+/// A validated `tls_server_config` section.
 #[derive(Debug)]
 pub(crate) struct ServerTls(TlsSettings);
 
@@ -32,7 +32,7 @@ impl ServerSection {
 }
 
 impl ServerTls {
-    /// Reads the files that the section names. The result offers no ALPN protocol.
+    /// Builds a TLS server from the section, reading the files that it names. The server offers no ALPN protocol.
     ///
     /// # Errors
     /// A file cannot be read, or a setting is not supported.

@@ -15,15 +15,15 @@ use crate::{go::text::parse_go_duration, net::tls::Versions};
 
 const HASH_LENGTH: usize = 60;
 
-/// The whole file.
+/// The validated settings of the web configuration file.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    /// `None`: plain HTTP.
+    /// The TLS settings, or `None` for plain HTTP.
     pub tls: Option<TlsSettings>,
     pub http2: bool,
-    /// Added to each response.
+    /// The headers that are added to each response.
     pub headers: Vec<(HeaderName, HeaderValue)>,
-    /// Names and bcrypt hashes. Empty: no login is needed.
+    /// The bcrypt hash of each user's password, by user name. If it is empty, no login is needed.
     pub users: BTreeMap<String, String>,
     /// The `users` that may only read.
     pub read_only: BTreeSet<String>,
@@ -31,11 +31,11 @@ pub(crate) struct Settings {
     pub send_only: BTreeSet<String>,
     /// Whether `/-/healthy` and `/-/ready` need a login too.
     pub probes_need_login: bool,
-    /// The time after which one more request is allowed, and how many are allowed at once.
+    /// The rate limit as a token bucket: the interval between tokens, and the burst size. `None` means no limit.
     pub rate: Option<(Duration, u32)>,
 }
 
-/// Section `tls_server_config`, paths resolved.
+/// The validated `tls_server_config` section, with its relative paths resolved.
 #[derive(Debug)]
 pub(crate) struct TlsSettings {
     pub cert: Pem,
@@ -44,7 +44,7 @@ pub(crate) struct TlsSettings {
     pub client_ca: Option<Pem>,
     pub allowed_sans: Option<Vec<String>>,
     pub versions: Versions,
-    /// Go's names; empty: all that are supported.
+    /// The allowed cipher suites, by Go's names. Empty allows all that are supported.
     pub cipher_suites: Vec<String>,
     pub curves: Vec<String>,
     pub prefer_server_order: bool,
@@ -85,11 +85,11 @@ struct FileSection {
     tls_server_config: Option<TlsSection>,
     http_server_config: Option<HttpSection>,
     basic_auth_users: Option<BTreeMap<String, Option<String>>>,
-    /// Not in Alertmanager.
+    /// The users that may only read. Alertmanager does not have this key.
     read_only_users: Option<BTreeSet<String>>,
-    /// Not in Alertmanager.
+    /// The users that may only post alerts. Alertmanager does not have this key.
     send_only_users: Option<BTreeSet<String>>,
-    /// Not in Alertmanager.
+    /// Whether the health and readiness probes need a login. Alertmanager does not have this key.
     probes_need_login: Option<bool>,
     rate_limit: Option<RateSection>,
 }
@@ -159,7 +159,7 @@ impl Settings {
 }
 
 impl TlsSection {
-    /// `None` if the section is empty.
+    /// Validates the section, which comes from the file at `path`. Returns `None` if it does not configure TLS.
     pub fn check(self, path: &Path) -> Result<Option<TlsSettings>, WebFileError> {
         let cert = pem(self.cert, self.cert_file, path);
         let key = pem(self.key, self.key_file, path);
@@ -192,7 +192,8 @@ impl TlsSection {
     }
 }
 
-/// Relative paths are resolved against the folder of the file at `base`.
+/// Returns the inline `text` if it is set, otherwise `file`, or `None` if both are empty. A relative path is resolved
+/// against the folder of the file at `base`.
 fn pem(text: Option<String>, file: Option<String>, base: &Path) -> Option<Pem> {
     let given = |text: Option<String>| text.filter(|text| !text.is_empty());
     let resolved = |file: String| base.parent().unwrap_or(Path::new("")).join(file);
@@ -219,7 +220,7 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
             return Err(WebFileError::setting(format!("HTTP header {name:?} can not be configured")));
         };
 
-        // Go writes the line breaks of a block or a folded text as spaces.
+        // As in Go, the line breaks of a multi-line YAML value become spaces.
         let value = value.unwrap_or_default().trim().replace(['\r', '\n'], " ");
         if value.is_empty() {
             continue;
@@ -240,7 +241,7 @@ fn check_headers(headers: BTreeMap<String, Option<String>>) -> Result<Vec<(Heade
 
 fn check_users(users: BTreeMap<String, Option<String>>) -> Result<BTreeMap<String, String>, WebFileError> {
     let check = |(name, hash): (String, Option<String>)| {
-        // Go ignores what follows a hash, such as the line break of a block.
+        // Go ignores what follows a hash, such as the line break at the end of a YAML block scalar.
         let hash: String = hash.unwrap_or_default().chars().take(HASH_LENGTH).collect();
         match bcrypt::HashParts::from_str(&hash) {
             Ok(_) => Ok((name, hash)),

@@ -35,7 +35,8 @@ impl Acceptor {
         Acceptor { file, http2, built: Mutex::new(None), refusals: Refusals::default() }
     }
 
-    /// The current configuration. Checks whether the files have changed.
+    /// Returns the TLS server for a new connection. It is rebuilt if the web configuration file or a certificate file
+    /// has changed.
     pub fn current(&self) -> Result<Arc<Server>, WebFileError> {
         let settings = self.file.current()?;
         let tls = settings.tls.as_ref();
@@ -104,7 +105,7 @@ impl TlsSettings {
         Ok(Some(ClientCheck { is_required, roots, allowed_names: self.allowed_sans.clone() }))
     }
 
-    /// The certificate authorities for clients: those configured, else those that the system trusts.
+    /// Returns the CAs that client certificates are verified against: the configured ones, or else the system's.
     fn roots(&self) -> Result<Arc<Roots>, WebFileError> {
         let Some(pem) = &self.client_ca else { return Ok(Roots::system()) };
         Roots::from_pem(&pem.read("client_ca_file")?)

@@ -1,4 +1,4 @@
-//! Authentication.
+//! Tests of authentication: basic, `authorization` and `OAuth2`.
 
 use std::{
     collections::BTreeMap,
@@ -111,7 +111,7 @@ fn with_oauth2(oauth2: OAuth2) -> HttpConfig {
     HttpConfig { oauth2: Some(Box::new(oauth2)), ..plain() }
 }
 
-/// Numbers its tokens; says 401 to `/no`.
+/// Starts a server that issues the tokens `t1`, `t2` and so on at `/token`, and answers `/no` with 401.
 async fn token_server() -> Server {
     let count = AtomicUsize::new(0);
     Server::start(move |seen| match seen.uri.as_str() {

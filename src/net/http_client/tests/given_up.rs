@@ -1,5 +1,5 @@
-//! Requests that are given up. A server that does not read stands for a network that is away: in both cases the
-//! request waits in the sender's kernel.
+//! Tests of requests that are abandoned before their response. A server that does not read simulates a network outage:
+//! in both cases the request waits in the client's socket buffer.
 
 use std::{io::ErrorKind, time::Duration};
 
@@ -19,13 +19,13 @@ use crate::net::{
     settings::HttpConfig,
 };
 
-/// More than a narrow listener takes, and less than the window of HTTP/2.
+/// A body size that exceeds the receive buffer of `narrow_listener`, but fits into the HTTP/2 flow-control window.
 const LARGE: usize = 20_000;
 const LIMIT: Duration = Duration::from_secs(20);
 
 type Attempt = JoinHandle<Result<u16, HttpError>>;
 
-/// Its connections take only about 2 kB that nobody reads.
+/// Returns a listener whose connections buffer only about 2 kB of unread data.
 pub(crate) fn narrow_listener() -> TcpListener {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(2048).unwrap();
@@ -33,7 +33,7 @@ pub(crate) fn narrow_listener() -> TcpListener {
     socket.listen(8).unwrap()
 }
 
-/// What still arrives, and the error with which the stream ends.
+/// Reads `stream` to its end. Returns the bytes that still arrive, and the error that ends it, if any.
 pub(crate) async fn rest_of(mut stream: impl AsyncRead + Unpin) -> (Vec<u8>, Option<ErrorKind>) {
     let mut rest = Vec::new();
     let end = timeout(LIMIT, stream.read_to_end(&mut rest)).await.unwrap();
@@ -59,7 +59,7 @@ async fn run_connections() {
     }
 }
 
-/// Reads up to the first byte of the request.
+/// Accepts a connection and reads the first byte of its request.
 async fn accept(listener: &TcpListener) -> TcpStream {
     let (mut stream, _) = listener.accept().await.unwrap();
     stream.read_u8().await.unwrap();
@@ -68,7 +68,7 @@ async fn accept(listener: &TcpListener) -> TcpStream {
 
 #[tokio::test]
 async fn a_request_that_was_given_up_does_not_arrive_later() {
-    // The second does not fit into the sender's kernel either.
+    // The second size does not fit into the client's socket buffer either.
     for bytes in [LARGE, 8 << 20] {
         let listener = narrow_listener();
         let client = client(&plain());

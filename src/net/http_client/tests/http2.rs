@@ -1,4 +1,4 @@
-//! HTTP/2 servers that turn requests away.
+//! Tests with HTTP/2 servers that reject requests, processed or not.
 
 use std::sync::{
     Arc,
@@ -26,10 +26,10 @@ const GOAWAY: u8 = 7;
 enum Reply {
     Ok,
     LargeHead,
-    /// GOAWAY that names an earlier stream as the last.
+    /// Sends a GOAWAY that names an earlier stream as the last, so the request counts as unprocessed.
     Retire,
     Refuse,
-    /// GOAWAY that names this stream as the last, and then no response.
+    /// Sends a GOAWAY that names this stream as the last, and then closes without a response.
     AcceptAndClose,
     InternalError,
 }
@@ -75,7 +75,8 @@ async fn serve(
     }
 }
 
-/// Posts once to a server that gives these replies, the last one for ever. Also returns how many requests it saw.
+/// Posts once to a server that gives `replies` in order and then repeats the last. Returns the result, and the number
+/// of requests that the server saw.
 async fn outcome(replies: &'static [Reply]) -> (Result<u16, HttpError>, usize) {
     let authority = Authority::new();
     let seen = Arc::new(AtomicUsize::new(0));

@@ -1,4 +1,4 @@
-//! The client against servers and proxies in this process, on loopback.
+//! Tests of the client against servers and proxies that run in this process, on loopback.
 
 mod auth;
 pub(crate) mod given_up;

@@ -11,7 +11,7 @@ use crate::net::http_client::{Client, ErrorKind, Request};
 const IDLE: usize = 4;
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// A server to which `client` has [`IDLE`] idle connections.
+/// Starts a server, and gives `client` [`IDLE`] idle connections to it.
 async fn connected(client: &Client) -> Server {
     let server = Server::start(|seen| match seen.uri.as_str() {
         "/silent" => Answer { delay: Duration::from_hours(1), ..Answer::ok() },

@@ -1,4 +1,4 @@
-//! HTTP, HTTPS and SOCKS5 proxies.
+//! Tests of HTTP, HTTPS and SOCKS5 proxies.
 
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, copy_bidirectional},
@@ -50,7 +50,8 @@ async fn the_environment_is_followed_only_when_asked() {
     assert_eq!((proxy.seen().len(), target.seen().len()), (1, 2));
 }
 
-/// Answers CONNECT with `answer`, reports the request, and tunnels to `target` if it is given.
+/// Starts a proxy that answers CONNECT with `answer`, and then tunnels to `target` if there is one. Returns its address
+/// and a channel with the lines of each CONNECT request.
 async fn connect_proxy(
     answer: &'static str,
     target: Option<std::net::SocketAddr>,

@@ -1,4 +1,4 @@
-//! Redirects.
+//! Tests of redirects.
 
 use http::HeaderValue;
 
@@ -55,7 +55,7 @@ async fn a_message_that_a_redirect_loses_is_not_taken_for_delivered() {
     assert_eq!(client.send(post(front.url("/hook"))).await.unwrap().lost_at.as_deref(), Some("127.0.0.1"));
     assert_eq!(client.send(post(front.url("/other"))).await.unwrap().lost_at.as_deref(), Some("127.0.0.1"));
 
-    // Only the server's name has changed.
+    // This redirect changes only the server and keeps the path, so the body is sent again.
     assert_eq!(client.send(post(front.url("/new"))).await.unwrap().lost_at, None);
     assert_eq!((target.last().method.as_str(), target.last().body.as_str()), ("POST", "{\"a\":1}"));
 }
@@ -114,7 +114,7 @@ async fn a_failure_after_a_redirect_is_not_taken_for_unsent() {
     assert!(error.sent);
 }
 
-/// One server under two names: an address and `localhost`.
+/// Starts a server that redirects between its two names, `127.0.0.1` and `localhost`.
 async fn cross_host_server() -> Server {
     Server::start(|seen| {
         let port = seen.header("host").unwrap().rsplit(':').next().unwrap().to_owned();

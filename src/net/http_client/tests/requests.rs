@@ -104,7 +104,8 @@ async fn an_unusable_url_has_sent_nothing() {
     assert_eq!(error.to_string(), "Post \"<redacted>\": unsupported protocol scheme \"gopher\"");
 }
 
-/// Reads a request, then does what the test wants with the connection.
+/// Starts a server that reads one request from each connection, writes the next of `answers` verbatim, and closes the
+/// connection.
 async fn raw_server(answers: &'static [&'static str]) -> std::net::SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

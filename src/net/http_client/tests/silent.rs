@@ -29,7 +29,7 @@ impl Blackhole {
     }
 }
 
-/// A server that accepts a connection, switches to virtual time, and never responds.
+/// Starts a server that accepts one connection, pauses Tokio's clock, and never responds.
 pub(crate) async fn silent_server() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -41,7 +41,7 @@ pub(crate) async fn silent_server() -> SocketAddr {
     address
 }
 
-/// The error, and after how many seconds it came.
+/// Sends `request`, which must fail unsent. Returns the error, and the number of seconds until it came.
 async fn failure(config: HttpConfig, request: Request) -> (HttpError, u64) {
     let options = options();
     let client = Client::new(&config, "test", &options).unwrap();

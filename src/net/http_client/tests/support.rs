@@ -38,7 +38,7 @@ pub(crate) const REDIRECTS_END: usize = REQUESTS_MAX;
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
     pub method: String,
-    /// As in the request line: a path, or absolute to a proxy.
+    /// The target in the request line: a path, or an absolute URL if the request went to a proxy.
     pub uri: String,
     pub version: http::Version,
     pub headers: HeaderMap,
@@ -51,16 +51,16 @@ impl Seen {
     }
 }
 
-/// The server's response.
+/// The response that the test server is to send.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     pub status: u16,
     pub headers: Vec<(&'static str, String)>,
     pub body: String,
     pub delay: Duration,
-    /// After `body`, the connection stays open and nothing more comes.
+    /// Whether the body never ends: after `body`, the connection stays open and nothing more comes.
     pub endless: bool,
-    /// The connection is closed in place of an answer.
+    /// Whether the server closes the connection instead of responding.
     pub hangs_up: bool,
 }
 
@@ -107,7 +107,7 @@ impl Answer {
     }
 }
 
-/// `BoxBody` wants `Sync`, which `Pending` of an item type has anyway.
+/// A wrapper that passes a stream through unchanged, for a `BoxBody`, which requires `Sync`.
 struct SyncStream<S>(S);
 
 impl<S: futures_util::Stream + Unpin> futures_util::Stream for SyncStream<S> {
@@ -123,7 +123,7 @@ impl<S: futures_util::Stream + Unpin> futures_util::Stream for SyncStream<S> {
 
 type Handler = dyn Fn(&Seen) -> Answer + Send + Sync;
 
-/// A running server.
+/// A test server on loopback that records requests and answers them with a handler.
 pub(crate) struct Server {
     pub address: SocketAddr,
     seen: Arc<Mutex<Vec<Seen>>>,
@@ -223,7 +223,7 @@ where
     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
 }
 
-/// `http_config: {}`.
+/// Returns the settings of an empty `http_config: {}`.
 pub(crate) fn plain() -> HttpConfig {
     HttpConfig {
         basic_auth: None,
@@ -270,7 +270,7 @@ pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
-/// Certificate and key, PEM.
+/// A certificate and its key, in PEM format.
 #[derive(Clone)]
 pub(crate) struct Identity {
     pub cert: String,
@@ -301,7 +301,7 @@ impl Authority {
     }
 }
 
-/// Its own issuer and marked as a CA, as `openssl req -x509` makes them.
+/// Returns a self-signed certificate for `name` that is marked as a CA, as `openssl req -x509` makes them.
 pub(crate) fn self_signed_ca(name: &str) -> Identity {
     let key = KeyPair::generate().unwrap();
     let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
@@ -309,7 +309,8 @@ pub(crate) fn self_signed_ca(name: &str) -> Identity {
     Identity { cert: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() }
 }
 
-/// For a server; with `clients`, certificates of that authority are demanded.
+/// Returns the TLS configuration of a server with `identity`. With `clients`, it requires client certificates from that
+/// authority.
 pub(crate) fn server_config(identity: &Identity, clients: Option<&Authority>) -> Arc<ServerConfig> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =

@@ -31,7 +31,7 @@ async fn a_server_of_the_given_authority_is_trusted() {
     assert_eq!((server.last().version, server.connections()), (Version::HTTP_2, 1));
 }
 
-/// As some receivers do that say `ok` and close.
+/// Some receivers respond with `ok` and then close the socket without ending TLS.
 #[tokio::test]
 async fn a_body_may_end_without_close_notify() {
     let authority = Authority::new();

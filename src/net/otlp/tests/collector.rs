@@ -31,7 +31,7 @@ use crate::net::trace::{
 #[derive(Clone, Debug)]
 pub(crate) enum Reply {
     Grpc(u8, &'static str),
-    /// Without a body: the status is in the headers.
+    /// A gRPC response without a body, which has this status in its headers.
     GrpcAtOnce(u8),
     Http(u16),
     HttpLater(&'static str),
@@ -98,7 +98,7 @@ impl Mock {
         self.state.lock().unwrap().received.clone()
     }
 
-    /// Names of all spans that came.
+    /// Returns the names of all spans that were received.
     pub fn names(&self) -> Vec<String> {
         self.received().into_iter().flat_map(|received| received.spans).map(|span| span.name).collect()
     }
@@ -197,7 +197,8 @@ async fn answer(is_grpc: bool, reply: Option<Reply>) -> Response<Body> {
     }
 }
 
-/// A message, maybe empty, and the status in the trailers.
+/// Builds a gRPC response with `message`, which may be empty, and with the status `code` and its text `reply` in the
+/// trailers.
 fn grpc(code: u8, reply: &str, message: Vec<u8>) -> Response<Body> {
     let mut frame = vec![0];
     frame.extend_from_slice(&u32::try_from(message.len()).unwrap().to_be_bytes());

@@ -30,7 +30,7 @@ pub(super) fn section(client: TracingClient, mock: &Mock) -> TracingConfig {
 
 const BOTH: [TracingClient; 2] = [TracingClient::Grpc, TracingClient::Http];
 
-/// An export with this section, and its registry.
+/// Returns an exporter with `config` applied, and the registry of its metrics.
 pub(super) fn applied(config: &TracingConfig) -> (TraceExport, Registry) {
     let registry = Registry::new();
     let export = exporting(&registry);
@@ -38,7 +38,7 @@ pub(super) fn applied(config: &TracingConfig) -> (TraceExport, Registry) {
     (export, registry)
 }
 
-/// Without a section.
+/// Returns an exporter that has no configuration yet.
 pub(super) fn exporting(registry: &Registry) -> TraceExport {
     let clock = Clock::system();
     let random = Random::seeded(3);
@@ -50,7 +50,7 @@ pub(super) fn one_span(export: &TraceExport, name: &'static str) {
     drop(export.tracer.root(name, Clock::system().now()));
 }
 
-/// Spans exported, lost in the queue, and lost at the collector.
+/// Returns the numbers of spans that were exported, lost in the queue, and lost at the collector.
 pub(super) fn counts(registry: &Registry) -> [u64; 3] {
     let text = prometheus::TextEncoder::new().encode_to_string(&registry.gather()).unwrap();
     ["exported_total ", "lost_total{reason=\"queue\"} ", "lost_total{reason=\"collector\"} "].map(|name| {

@@ -77,7 +77,7 @@ async fn without_a_section_nothing_is_recorded_any_more() {
     assert!(!export.tracer.is_on());
     one_span(&export, "a");
 
-    // And back.
+    // Tracing can be turned on again.
     export.apply(Some(&section(TracingClient::Grpc, &mock)), &options()).unwrap();
     one_span(&export, "b");
     export.close().await;

@@ -18,14 +18,14 @@ pub(crate) struct RecordedSpan {
     pub span: Vec<u8>,
     pub parent: Vec<u8>,
     pub kind: i32,
-    /// In seconds.
+    /// The span's duration in seconds.
     pub took: f64,
-    /// As text.
+    /// The attributes, with their values converted to text.
     pub attributes: BTreeMap<String, String>,
     pub events: Vec<String>,
-    /// Why it failed, if it did.
+    /// The message of the error status, or `None` if the span succeeded.
     pub failure: Option<String>,
-    /// Its parent is in another process.
+    /// Whether the span's parent is in another process.
     pub is_remote: bool,
     pub state: String,
 }
@@ -67,7 +67,7 @@ impl From<wire::Span> for RecordedSpan {
     }
 }
 
-/// The spans of a tracer that has no collector.
+/// Gives a test access to the spans that a tracer has recorded, in place of a collector.
 #[derive(Clone)]
 pub(crate) struct Recorder(Arc<Queue>);
 
@@ -82,7 +82,7 @@ impl Recorder {
     }
 }
 
-/// A tracer that keeps what it records.
+/// Returns a tracer that samples `fraction` of new traces, and the `Recorder` with its spans.
 pub(crate) fn recording_tracer(clock: &Clock, fraction: f64) -> (Tracer, Recorder) {
     let tracer = tracer(clock);
     let queue = Arc::new(Queue::default());
@@ -94,7 +94,7 @@ fn tracer(clock: &Clock) -> Tracer {
     Tracer::new(clock, &Random::seeded(3))
 }
 
-/// A span of another process.
+/// Returns the context of a span in another process.
 pub(crate) fn foreign(sampled: bool) -> Context {
     Context { trace: [7; 16], span: [8; 8], sampled, state: None }
 }

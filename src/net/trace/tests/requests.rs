@@ -1,4 +1,4 @@
-//! Requests that come in and go out.
+//! Tests of the spans of incoming and outgoing HTTP requests.
 
 use http::{Method, Request};
 use http_body_util::Full;
@@ -98,7 +98,8 @@ async fn a_refused_request_says_why_and_an_unknown_path_makes_no_names() {
     assert_eq!(recorded[2].attribute("url.path"), "/api/v2/silence/00000000-0000-0000-0000-000000000000");
 }
 
-/// What a receiver and the collector get of one call within a span that `tracer` opens.
+/// Sends one traced request to a server that responds with `answer`. Returns the trace context that the server got, and
+/// the recorded spans.
 async fn call(tracer: &Tracer, recorder: &Recorder, answer: Answer) -> (Option<Context>, Vec<RecordedSpan>) {
     let server = Server::start(move |_| answer.clone()).await;
     let root = tracer.root("root", Clock::system().now());
