@@ -6,7 +6,7 @@ use std::{borrow::Cow, fmt::Write as _};
 
 use serde_json::value::RawValue;
 
-/// What Go escapes although JSON does not require it.
+/// The characters that Go escapes although JSON does not require it.
 const HTML_UNSAFE: [char; 5] = ['<', '>', '&', '\u{2028}', '\u{2029}'];
 
 /// A buffer that JSON is appended to.
@@ -43,7 +43,7 @@ pub fn push_text_keeping_html(out: &mut impl Buffer, text: &str) {
     out.put("\"");
 }
 
-/// As [`push_text`], without the quotes.
+/// Writes `text` with Go's default JSON escapes, like [`push_text`] but without the surrounding quotes.
 pub fn push_inner(out: &mut impl Buffer, text: &str) {
     if is_plain(text.as_bytes()) {
         out.put(text);
@@ -52,7 +52,8 @@ pub fn push_inner(out: &mut impl Buffer, text: &str) {
     }
 }
 
-/// True if the text certainly needs no escapes. Long texts are checked in blocks, which the compiler vectorizes.
+/// Returns `true` if `text` certainly needs no JSON escapes. Long texts are checked in blocks, which the compiler
+/// vectorizes.
 #[must_use]
 pub fn is_plain(text: &[u8]) -> bool {
     let Some(last) = text.last_chunk() else { return !text.iter().any(|byte| SPECIAL[usize::from(*byte)]) };
@@ -67,7 +68,8 @@ pub fn is_plain(text: &[u8]) -> bool {
     found == [0; 16]
 }
 
-/// Keeps one flag for each position, because reducing every block to one flag would cost more than the comparisons.
+/// Sets the flag in `found` for each position of `block` that may need an escape. The flags stay separate, because
+/// reducing every block to one flag would cost more than the comparisons.
 #[inline]
 #[allow(clippy::needless_range_loop, reason = "indexes two arrays")]
 fn mark_special(block: &[u8; 16], found: &mut [u8; 16]) {
@@ -150,10 +152,10 @@ pub fn escape_html(json: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// Writes finished JSON without white space and with the default escapes, as Go writes a `RawMessage`.
+/// Appends the finished `json` without white space and with the default escapes, as Go writes a `RawMessage`.
 ///
 /// # Errors
-/// The position and cause of a syntax error.
+/// `json` is not valid. The message has the position and the cause.
 pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
     let valid: &RawValue = serde_json::from_str(json).map_err(|error| error.to_string())?;
 
@@ -172,10 +174,10 @@ pub fn push_embedded(out: &mut String, json: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Writes a number as Go writes a `float64`.
+/// Writes `value` as Go writes a `float64` in JSON.
 ///
 /// # Errors
-/// Go's message for infinities and NaN, which JSON does not have.
+/// `value` is infinite or NaN, which JSON cannot express. The message is Go's.
 pub fn push_float(out: &mut String, value: f64) -> Result<(), String> {
     if !value.is_finite() {
         let name = match value {

@@ -1,6 +1,6 @@
-//! What Go's library does, where users can see the difference: JSON, URLs, YAML, quoting, times and durations
-//! ([`text`]), and the syntax of regular expressions ([`re2`]). docs/developing/dependencies.md says why no crate does
-//! it.
+//! Reimplements the parts of Go's libraries whose behaviour users can see: JSON, URLs, YAML, quoting, times and
+//! durations ([`text`]), and the syntax of regular expressions ([`re2`]). docs/developing/dependencies.md says why no
+//! existing crate is used.
 
 pub mod json;
 pub mod re2;

@@ -13,11 +13,11 @@ use crate::go::text::quote;
 /// The components of a URL as they were written, without their delimiters: neither validated nor decoded.
 #[derive(Clone, Copy, Default)]
 pub struct Parts<'a> {
-    /// Empty in a relative reference.
+    /// The scheme, which is empty in a relative reference.
     pub scheme: &'a str,
     /// The user, and the password if there is one.
     pub user: Option<(&'a str, Option<&'a str>)>,
-    /// With the port. `None` if the URL has no `//`.
+    /// The host with its port. `None` if the URL has no `//`.
     pub host: Option<&'a str>,
     pub path: &'a str,
     pub query: Option<&'a str>,
@@ -25,7 +25,7 @@ pub struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    /// Splits any text, without allocating.
+    /// Splits `text` into the components of a URL. It accepts any text, and does not allocate.
     #[must_use]
     pub fn split(text: &'a str) -> Self {
         let (text, fragment) = cut(text, '#');
@@ -50,7 +50,7 @@ impl<'a> Parts<'a> {
         !self.scheme.is_empty() && self.host.is_none() && !self.path.starts_with('/')
     }
 
-    /// Go validates neither the query nor an opaque URL.
+    /// Checks the components as Go's `url.Parse` does, which validates neither the query nor an opaque URL.
     fn validate(&self) -> Result<(), UrlError> {
         if self.is_opaque() {
             return Ok(());
@@ -101,7 +101,7 @@ impl fmt::Display for Parts<'_> {
 pub struct Url {
     scheme: String,
     user: Option<(String, Option<String>)>,
-    /// With the port, still encoded.
+    /// The host with its port, still percent-encoded. `None` if the URL has no `//`.
     host: Option<String>,
     path: String,
     query: Option<String>,
@@ -136,7 +136,8 @@ pub enum UrlError {
 }
 
 impl UrlError {
-    /// The message with the invalid text, for URLs that are not secret. User and password are left out.
+    /// Returns the error message together with the invalid `text`, for URLs that are not secret. User and password are
+    /// left out.
     #[must_use]
     pub fn with_text(&self, text: &str) -> String {
         if matches!(self, UrlError::Scheme(_) | UrlError::MissingHost) {
@@ -184,10 +185,10 @@ impl Url {
         })
     }
 
-    /// An absolute `http` or `https` URL with a host.
+    /// Parses an absolute `http` or `https` URL with a host.
     ///
     /// # Errors
-    /// The text is not such a URL.
+    /// `text` is not a valid URL, has another scheme, or has no host.
     pub fn parse_http(text: &str) -> Result<Url, UrlError> {
         let url = Url::parse(text)?;
         if url.scheme != "http" && url.scheme != "https" {
@@ -200,7 +201,7 @@ impl Url {
         Ok(url)
     }
 
-    /// The encoded components.
+    /// Returns the URL's components, still percent-encoded.
     #[must_use]
     pub fn parts(&self) -> Parts<'_> {
         Parts {
@@ -220,7 +221,7 @@ impl Url {
         }
     }
 
-    /// As text, with the password shown as `xxxxx`.
+    /// Returns the URL as text, with the password shown as `xxxxx`.
     #[must_use]
     pub fn redacted(&self) -> String {
         let mut url = self.clone();
@@ -230,7 +231,7 @@ impl Url {
         url.to_string()
     }
 
-    /// As [`Url::redacted`], and also hides query parameters whose names suggest a secret.
+    /// Like [`Url::redacted`], but also hides the values of query parameters whose names suggest a secret.
     #[must_use]
     pub fn masked(&self) -> String {
         let masked = |pair: &str| match pair.split_once('=') {
@@ -263,9 +264,10 @@ impl fmt::Debug for Url {
     }
 }
 
-/// The rule for `generatorURL`: Go's `ParseRequestURI` must accept the text before the fragment. That is an absolute
-/// URL, an opaque one (`mailto:x`), an absolute path or `*`. Runs for every posted alert, so it does not allocate for
-/// valid texts.
+/// Returns whether `text` is a valid `generatorURL`, which means that Go's `ParseRequestURI` accepts the part before
+/// the fragment. That part must be an absolute URL, an opaque one (`mailto:x`), an absolute path or `*`.
+///
+/// This runs for every posted alert, so it does not allocate for valid texts.
 #[must_use]
 pub fn is_request_uri(text: &str) -> bool {
     if has_control_character(text) {
@@ -305,18 +307,18 @@ pub fn split_port(host: &str) -> Result<(&str, &str), UrlError> {
     }
 }
 
-/// Checks that each `%` is followed by two hexadecimal digits.
+/// Checks that each `%` in `text` is followed by two hexadecimal digits.
 ///
 /// # Errors
-/// The first invalid escape.
+/// An escape is invalid. The error quotes the first such escape.
 pub fn validate_escapes(text: &str) -> Result<(), UrlError> {
     text.match_indices('%').try_for_each(|(at, _)| validate_escape(&text.as_bytes()[at..], |_| true))
 }
 
-/// Go's `QueryUnescape`. Invalid UTF-8 becomes U+FFFD.
+/// Decodes a part of a query string, as Go's `QueryUnescape` does. Invalid UTF-8 becomes U+FFFD.
 ///
 /// # Errors
-/// The first invalid escape.
+/// An escape is invalid. The error quotes the first such escape.
 pub fn query_unescape(text: &str) -> Result<Cow<'_, str>, UrlError> {
     if !text.contains(['%', '+']) {
         return Ok(Cow::Borrowed(text));
@@ -326,7 +328,7 @@ pub fn query_unescape(text: &str) -> Result<Cow<'_, str>, UrlError> {
     Ok(Cow::Owned(percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()))
 }
 
-/// Go's `QueryEscape`.
+/// Encodes `text` for a query string, as Go's `QueryEscape` does.
 #[must_use]
 pub fn query_escape(text: &str) -> String {
     escape(text.bytes(), Component::QueryValue)

@@ -2,20 +2,21 @@
 
 use std::collections::HashSet;
 
-/// The states that a dot needs besides its own, for characters of several bytes.
+/// The additional NFA states that a dot needs to match multi-byte characters.
 const UTF8_STATES: u64 = 9;
-/// A class with Unicode properties takes as much memory as this many states, however many it names.
+/// The memory of a class with Unicode properties, counted in NFA states. It is the same however many properties the
+/// class names.
 const PROPERTY_STATES: u64 = 800;
-/// Under `(?i)` a letter becomes a class, which takes as much memory as this many further states.
+/// The additional memory of a letter under `(?i)`, which turns it into a class, counted in NFA states.
 const FOLDED_STATES: u64 = 6;
-/// Folding the case of this many characters of a range is counted as a state.
+/// The number of characters in a non-ASCII range that are charged as one state, for the cost of folding their case.
 const CHARACTERS_PER_STATE: u64 = 500;
 
-/// One construct of a pattern.
+/// A node in the syntax tree of a pattern.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Node {
     Literal(char),
-    /// `.`
+    /// The wildcard `.`.
     Dot,
     Look(Look),
     Class(Class),
@@ -29,7 +30,7 @@ pub(super) enum Node {
         node: Box<Node>,
         min: u32,
         max: Option<u32>,
-        /// The operator was followed by `?`.
+        /// Whether the repetition is non-greedy, because its operator was followed by `?`.
         lazy: bool,
     },
     Concat(Vec<Node>),
@@ -38,17 +39,17 @@ pub(super) enum Node {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Look {
-    /// `^`
+    /// `^`, the start of the text, or of a line under `(?m)`.
     Begin,
-    /// `$`
+    /// `$`, the end of the text, or of a line under `(?m)`.
     End,
-    /// `\A`
+    /// `\A`, the start of the text.
     TextBegin,
-    /// `\z`
+    /// `\z`, the end of the text.
     TextEnd,
-    /// `\b`
+    /// `\b`, an ASCII word boundary.
     WordBoundary,
-    /// `\B`
+    /// `\B`, any position that is not an ASCII word boundary.
     NotWordBoundary,
 }
 
@@ -80,13 +81,13 @@ pub(super) struct Class {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ClassItem {
-    /// Both ends included.
+    /// A range of characters that includes both ends.
     Range(char, char),
-    /// `\d`, `[:alpha:]`: ASCII ranges.
+    /// A predefined class that consists of ASCII ranges, such as `\d` or `[:alpha:]`.
     Ascii { ranges: &'static [(char, char)], negated: bool },
     /// A Unicode property in the syntax of the `regex` crate: `gc=Lu`.
     Property { name: String, negated: bool },
-    /// A property that no character of a Rust string has: surrogates.
+    /// The Unicode category of surrogates, which matches no character of a Rust string.
     Nothing { negated: bool },
 }
 
@@ -124,21 +125,21 @@ impl ClassItem {
     }
 }
 
-/// The pattern in the syntax of the `regex` crate.
+/// Prints the pattern `node` in the syntax of the `regex` crate.
 pub(super) fn print(node: &Node) -> String {
     let mut printer = Printer::default();
     printer.node(node);
     printer.out
 }
 
-/// The pattern without capture groups, for callers that only test for a match.
+/// Like [`print()`], but without capture groups, for callers that only test for a match.
 pub(super) fn print_without_captures(node: &Node) -> String {
     let mut printer = Printer { captures_dropped: true, ..Printer::default() };
     printer.node(node);
     printer.out
 }
 
-/// Like [`print_without_captures`], but a dot is one byte. That means the same for an ASCII text.
+/// Like [`print_without_captures`], but a dot matches one byte. For an ASCII text the result is equivalent.
 pub(super) fn print_for_ascii(node: &Node) -> String {
     let mut printer = Printer { captures_dropped: true, dot_is_byte: true, ..Printer::default() };
     printer.node(node);
@@ -165,7 +166,7 @@ impl Node {
         }
     }
 
-    /// The approximate size of the NFA, which reads bytes and so needs several states for some characters.
+    /// Returns the approximate number of NFA states. The NFA reads bytes, so some characters need several states.
     pub(super) fn states(&self) -> u64 {
         self.size(Class::states).saturating_add(self.states_beyond_ascii())
     }
@@ -189,7 +190,8 @@ impl Node {
         }
     }
 
-    /// What `(?i)` adds to [`Node::states`] at most. The flag is taken to apply to the whole pattern.
+    /// Returns an upper bound for the states that `(?i)` adds to [`Node::states`]. If the flag occurs anywhere, it is
+    /// taken to apply to the whole pattern.
     pub(super) fn states_of_folding(&self) -> u64 {
         if self.folds_case() { self.characters().saturating_mul(FOLDED_STATES) } else { 0 }
     }
@@ -203,7 +205,7 @@ impl Node {
         }
     }
 
-    /// Literals and classes, with their counted repetitions.
+    /// Returns the number of literals and classes, with counted repetitions such as `{3}` expanded.
     fn characters(&self) -> u64 {
         match self {
             Node::Literal(_) | Node::Class(_) => 1,
@@ -234,7 +236,8 @@ struct Printer {
     out: String,
     captures_dropped: bool,
     dot_is_byte: bool,
-    /// Go allows a group name twice, the crate does not: the first one keeps it.
+    /// The group names that have been printed. Go allows a name twice but the crate does not, so only the first group
+    /// keeps it.
     names: HashSet<String>,
 }
 
@@ -382,7 +385,8 @@ impl Printer {
         }
     }
 
-    /// By code point, unless the character cannot mean anything else.
+    /// Prints `c` inside a class. Anything but an ASCII letter or digit is printed as a code point, so that it cannot
+    /// be taken for syntax.
     fn class_char(&mut self, c: char) {
         if c.is_ascii_alphanumeric() {
             self.out.push(c);

@@ -1,4 +1,4 @@
-//! Finds the texts that tell patterns apart, by a walk through their common automaton.
+//! Finds sample texts that tell a set of patterns apart, by a breadth-first search of their combined DFA.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,8 +15,8 @@ const STATES_MAX: usize = 20_000;
 const TEXTS_MAX: usize = 1_000;
 const BYTES_MAX: usize = 32 << 20;
 
-/// A shortest text for each combination of the patterns that some whole text matches. `None` if they are too large for
-/// that.
+/// Returns a shortest text for each subset of `patterns` that some whole text matches exactly, the empty subset
+/// included. `None` if a pattern is invalid or the search grows too large.
 #[must_use]
 pub fn distinguishing(patterns: &[&str]) -> Option<Vec<String>> {
     let automaton = common_automaton(patterns)?;
@@ -70,7 +70,8 @@ fn common_automaton(patterns: &[&str]) -> Option<DFA> {
         .ok()
 }
 
-/// The automaton treats all bytes of a class alike, so the most readable one stands for the others.
+/// Returns one byte from each byte class of `automaton`. It treats all bytes of a class alike, so the most readable one
+/// is chosen.
 fn one_byte_of_each_class(automaton: &DFA) -> Vec<u8> {
     let readable_first =
         (b'a'..=b'z').chain(b'0'..=b'9').chain(*b"-_.").chain(b'A'..=b'Z').chain(b' '..=u8::MAX).chain(0..b' ');

@@ -1,4 +1,4 @@
-//! Makes up texts that a pattern matches.
+//! Generates example texts that a pattern matches.
 
 use super::{
     Anchored,
@@ -9,8 +9,8 @@ use super::{
 const EXAMPLES_MAX: usize = 64;
 const BYTES_MAX: usize = 1024;
 
-/// Some short texts that match the whole pattern: for each alternative, with the fewest repetitions and with one more.
-/// There may be none for an exotic pattern.
+/// Returns some short texts that match the whole `pattern`. Each alternative appears with the fewest repetitions, and
+/// with optional parts included once. The list may be empty for an invalid or exotic pattern.
 #[must_use]
 pub fn examples(pattern: &str) -> Vec<String> {
     let Ok(node) = parse::parse(pattern) else { return Vec::new() };

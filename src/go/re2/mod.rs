@@ -1,10 +1,11 @@
-//! Regular expressions as Go's RE2 reads them, run by the `regex` crate.
+//! Regular expressions in the syntax of Go's RE2, run by the `regex` crate.
 //!
 //! [`parse`] follows RE2's rules, so invalid patterns get Alertmanager's errors. [`ast`] prints the result for the
 //! crate with Go's semantics: ASCII classes and word boundaries, `\Q…\E`, octal escapes, literal braces, plain brackets
 //! in classes. In matchers a dot also matches line breaks, so that an expression means the same as in Prometheus 3.
-//! Common simple patterns are matched without compiling them ([`shape`]), and all others by the crate's engines
-//! ([`program`]).
+//!
+//! A common simple pattern, such as `a|b` or `web-.*`, is a *shape*, and is matched without compiling it ([`shape`]).
+//! Any other pattern is a *program*, which is compiled to an NFA for the crate's engines ([`program`]).
 
 mod allowance;
 mod ast;
@@ -24,7 +25,7 @@ pub use self::{allowance::Allowance, distinct::distinguishing, example::examples
 use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 
-/// A pattern that Go's RE2 refuses too, or that is too large to run.
+/// The error for a pattern that Go's RE2 rejects too, or that is too large to run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing regexp: {problem}: {detail}")]
 pub struct RegexError {
@@ -50,7 +51,7 @@ impl RegexError {
         self.problem == TOO_LARGE
     }
 
-    /// The `)` or `]` that the pattern lacks, if that is what is wrong.
+    /// Returns the missing `)` or `]` if the error is an unclosed bracket, and otherwise `None`.
     #[must_use]
     pub fn unclosed_bracket(&self) -> Option<char> {
         match self.problem {
@@ -61,7 +62,7 @@ impl RegexError {
     }
 }
 
-/// Compiles for a search anywhere in the text (template functions).
+/// Compiles `pattern` for an unanchored search with capture groups, as the template functions need it.
 pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
     let node = parse::parse(pattern)?;
     RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
@@ -74,7 +75,7 @@ pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
         .map_err(|_| RegexError::new(TOO_LARGE, pattern))
 }
 
-/// What is wrong with a pattern as it is written, without anchors around it.
+/// Returns the syntax error of `pattern` as it is written, without anchors around it, or `None` if it parses.
 #[must_use]
 pub fn syntax_error(pattern: &str) -> Option<RegexError> {
     parse::parse(pattern).err()
@@ -83,24 +84,27 @@ pub fn syntax_error(pattern: &str) -> Option<RegexError> {
 const TOO_LARGE: &str = "expression too large";
 const UNCLOSED_GROUP: &str = "missing closing )";
 const UNCLOSED_CLASS: &str = "missing closing ]";
-/// Matching may store a position for each instruction and capture group. This many take 64 MB.
+/// The limit for a pattern's instructions times its capture groups. Matching may store a position for each such pair,
+/// which takes 64 MB at the limit.
 const PLACES_MAX: u64 = 4 << 20;
 
-/// More than the parser allows in depth, with room for the groups that printing adds.
+/// The nesting limit for the `regex` crate. It exceeds the parser's own limit, to leave room for the groups that the
+/// translation adds.
 const NEST_MAX: u32 = 1_000;
-/// Bytes of a compiled program. RE2 allows about as much.
+/// The maximum size of a compiled program. RE2 allows about as much.
 const PROGRAM_BYTES_MAX: usize = 128 << 20;
-/// Bytes of the states that a thread caches while it matches.
+/// The maximum size of the DFA states that each thread caches while it matches.
 const CACHE_BYTES_MAX: usize = 256 << 10;
 
-/// Limit of a program's instructions. Larger programs take seconds to compile.
+/// The maximum number of instructions in a program. Larger programs take seconds to compile.
 const STEPS_MAX: u64 = 2_000_000;
-/// Compiling an instruction takes about as long as running it this often.
+/// The cost of compiling one instruction, as a multiple of the cost of running it once.
 const COMPILE_COST: u64 = 30;
 
-/// A pattern that is matched against whole values, without captures. Cheap to clone.
+/// A regular expression that must match a whole value, as in a matcher. It has no captures and is cheap to clone.
 ///
-/// Simple forms need no program, and equal patterns share one. It is compiled when a match first needs it.
+/// Simple patterns are never compiled. Others are compiled when a match first needs it, and equal patterns share the
+/// result.
 #[derive(Clone, Debug)]
 pub struct Anchored(Test);
 
@@ -111,7 +115,7 @@ enum Test {
 }
 
 impl Anchored {
-    /// A pattern that has an [`Allowance`] to itself.
+    /// Parses `pattern` and checks its size against a [`PatternBudget`] of its own.
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
         let mut allowance = Allowance::default();
         allowance.take_text(pattern)?;
@@ -121,7 +125,8 @@ impl Anchored {
         Ok(anchored)
     }
 
-    /// For a pattern that is configured or stored, or that the caller counts.
+    /// Parses `pattern` without a [`PatternBudget`]. Use it for a pattern that is configured or stored, or that the
+    /// caller charges to a budget itself.
     pub fn without_allowance(pattern: &str) -> Result<Self, RegexError> {
         let source = format!("^(?:{pattern})$");
         let node = parse::parse(&source)?;
@@ -140,7 +145,7 @@ impl Anchored {
         }
     }
 
-    /// Frees the program, also for equal patterns. The next match compiles it again.
+    /// Frees the compiled program, which equal patterns share. The next match compiles it again.
     pub fn release(&self) {
         if let Test::Program(program) = &self.0 {
             program.release();
@@ -159,7 +164,8 @@ impl Anchored {
         }
     }
 
-    /// All texts that match, sorted and without repetition, where the pattern names them: `a|b|c`, `x[12]`.
+    /// Returns all texts that match, sorted and deduplicated, if the pattern is a short list such as `a|b|c` or
+    /// `x[12]`. Otherwise returns `None`.
     #[must_use]
     pub fn literals(&self) -> Option<&[Box<str>]> {
         match &self.0 {
@@ -168,7 +174,7 @@ impl Anchored {
         }
     }
 
-    /// The prefix of all matching texts, as in `web-[0-9]+`; empty if unknown.
+    /// Returns the literal prefix of all matching texts, such as `web-` for `web-[0-9]+`. Empty if none is known.
     #[must_use]
     pub fn start(&self) -> &str {
         match &self.0 {

@@ -1,4 +1,4 @@
-//! RE2's grammar with Go's (Perl-like) flags, and with Go's errors.
+//! The parser for RE2's grammar, with Go's (Perl-like) flags and Go's errors.
 
 use super::{
     RegexError,
@@ -8,9 +8,10 @@ use super::{
 mod class;
 mod escape;
 
-/// Counts above this, alone or as the product of nested ones, are refused.
+/// The maximum count of a repetition such as `{n}`. It also limits the product of nested counts.
 const REPEAT_MAX: u32 = 1_000;
-/// Limit of nesting. Go allows 1,000, but the crate's compiler is recursive and must stay well within a thread's stack.
+/// The maximum nesting depth. Go allows 1,000, but the crate's compiler is recursive and must stay well within a
+/// thread's stack.
 const DEPTH_MAX: usize = 250;
 
 pub(super) fn parse(pattern: &str) -> Result<Node, RegexError> {
@@ -20,24 +21,25 @@ pub(super) fn parse(pattern: &str) -> Result<Node, RegexError> {
 struct Parser<'a> {
     whole: &'a str,
     rest: &'a str,
-    /// The group being read is the last.
+    /// The stack of open groups. The last one is being parsed.
     open: Vec<Frame>,
-    /// The repetition operator that ended just here.
+    /// The pattern from the start of the previous token on, if that token was a repetition operator. It serves to
+    /// reject `a**`.
     last_repeat: Option<&'a str>,
 }
 
-/// A group that is being read.
+/// An open group, with its finished alternatives and the one that is being parsed.
 struct Frame {
-    /// `None` for the whole pattern.
+    /// The kind of the group, or `None` for the frame of the whole pattern.
     kind: Option<GroupKind>,
     finished: Vec<Piece>,
     current: Vec<Piece>,
 }
 
-/// A construct with the measures that the limits apply to.
+/// A parsed node, with the two measures that the parser limits.
 struct Piece {
     node: Node,
-    /// Greatest product of nested counts.
+    /// The greatest product of nested repetition counts within the node.
     weight: u32,
     depth: usize,
 }
@@ -101,7 +103,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Reads what begins with `c`. Returns whether it was a repetition operator.
+    /// Parses the next token, which begins with `c`. Returns whether it was a repetition operator.
     fn construct(&mut self, c: char) -> Result<bool, RegexError> {
         match c {
             '(' => self.open_group()?,
@@ -141,7 +143,7 @@ impl<'a> Parser<'a> {
         Ok(false)
     }
 
-    /// A backslash outside of brackets.
+    /// Parses a backslash escape outside of a bracket class.
     fn escaped(&mut self) -> Result<(), RegexError> {
         let look = match self.rest.as_bytes().get(1) {
             Some(b'A') => Some(Look::TextBegin),
@@ -166,7 +168,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// `\Q…\E`, or up to the end.
+    /// Parses `\Q…\E` as literal text. Without `\E`, it runs to the end of the pattern.
     fn quoted_literal(&mut self) {
         self.skip(2);
         let (text, rest) = self.rest.split_once("\\E").unwrap_or((self.rest, ""));
@@ -191,7 +193,8 @@ impl<'a> Parser<'a> {
         self.frame().current.push(Piece::leaf(node));
     }
 
-    /// The group being read. There always is one: the first is never closed before the end.
+    /// Returns the innermost open group. There always is one, because the frame of the whole pattern stays open until
+    /// the end.
     #[allow(clippy::expect_used, reason = "the first frame is popped only by `parse`, which consumes the parser")]
     fn frame(&mut self) -> &mut Frame {
         self.open.last_mut().expect("the frame of the whole pattern")
@@ -202,7 +205,7 @@ impl<'a> Parser<'a> {
         self.rest = self.rest.get(bytes..).unwrap_or("");
     }
 
-    /// The part of `before` that has been consumed.
+    /// Returns the text that has been consumed since the remaining input was `before`.
     fn read_since(&self, before: &'a str) -> &'a str {
         &before[..before.len() - self.rest.len()]
     }
@@ -226,7 +229,7 @@ impl<'a> Parser<'a> {
         self.open_flag_group()
     }
 
-    /// `after` follows the angle bracket.
+    /// Opens a named capture group. `after` is the input that follows its `<`.
     fn open_named_group(&mut self, after: &'a str) -> Result<(), RegexError> {
         let before = self.rest;
         let Some((name, rest)) = after.split_once('>') else {
@@ -242,7 +245,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// `(?flags)` or `(?flags:`.
+    /// Parses `(?flags)`, or opens the group `(?flags:`.
     fn open_flag_group(&mut self) -> Result<(), RegexError> {
         let before = self.rest;
         self.skip(2);
@@ -300,7 +303,8 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// `{2}`, `{2,}`, `{2,3}`. Anything else is no repetition, and nothing is read.
+    /// Parses `{2}`, `{2,}` or `{2,3}` into a minimum and a maximum. For anything else it returns `None` and consumes
+    /// nothing.
     fn counts(&mut self) -> Option<(u64, Option<u64>)> {
         let (inside, rest) = self.rest.strip_prefix('{')?.split_once('}')?;
         let (min, max) = match inside.split_once(',') {
@@ -329,7 +333,7 @@ impl<'a> Parser<'a> {
         self.repeat(before, least, most)
     }
 
-    /// Applies the operator that began at `before` to the last construct.
+    /// Applies a repetition operator to the last node. `before` is the input from the start of the operator on.
     fn repeat(&mut self, before: &'a str, min: u32, max: Option<u32>) -> Result<(), RegexError> {
         let lazy = self.rest.starts_with('?');
         if lazy {
@@ -370,7 +374,8 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// An unsigned count without leading zeros. Counts that are too large are rejected later.
+/// Parses a repetition count, or returns `None` unless `digits` is a number without leading zeros. Counts that are too
+/// large are rejected later.
 fn count(digits: &str) -> Option<u64> {
     let is_number = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
     let has_leading_zero = digits.len() > 1 && digits.starts_with('0');

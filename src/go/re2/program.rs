@@ -27,21 +27,27 @@ use super::{
 };
 use crate::base::blocking;
 
-/// The limit for configured and stored patterns. Such an NFA takes over 128 MiB.
+/// The maximum number of NFA states of any pattern, including configured and stored ones. An NFA of that size takes
+/// over 128 MiB.
 const STATES_MAX: u64 = 5_000_000;
-/// A compiler keeps the space of its largest pattern, so a pattern with more states gets one of its own.
+/// The maximum number of states of a pattern that uses the shared compiler. A larger pattern gets a compiler of its
+/// own, because a compiler keeps the memory of its largest pattern.
 const SHARED_COMPILER_STATES_MAX: u64 = 50_000;
 
-/// The backtracker needs a bit for each state at each byte of the text. This is enough for a text of 127 bytes.
+/// The size of the backtracker's visited set for each NFA state. It needs one bit per state and byte of text, so this
+/// is enough for a text of 127 bytes.
 const VISITED_BYTES_PER_STATE: usize = 16;
-/// Small patterns get no more, because the backtracker's stack grows with the text.
+/// The minimum size of the backtracker's visited set. Small patterns get no more, because the backtracker's stack grows
+/// with the length of the texts that it accepts.
 const VISITED_BYTES_MIN: usize = 128 << 10;
-/// Enough for a name in a list of 3,000 hosts. Each thread may keep this much.
+/// The maximum size of the backtracker's visited set, which each thread may keep. It is enough to match a name against
+/// a list of 3,000 hosts.
 const VISITED_BYTES_MAX: usize = 512 << 10;
 
 static PROGRAMS: LazyLock<Shared<Program>> = LazyLock::new(Shared::new);
 
-/// Kept because setting up its tables for Unicode takes longer than compiling a small pattern.
+/// The shared NFA compiler. It is reused because setting up its Unicode tables takes longer than compiling a small
+/// pattern.
 static COMPILER: LazyLock<Mutex<Compiler>> = LazyLock::new(|| Mutex::new(compiler()));
 
 /// Held while a large pattern is compiled, so that the peaks of memory do not add up.
@@ -55,10 +61,10 @@ thread_local! {
 #[derive(Debug)]
 pub(super) struct Program {
     source: Arc<str>,
-    /// See [`shape::leading_text`].
+    /// The literal prefix of all matching texts. See [`shape::leading_text`].
     start: Box<str>,
     sieve: Sieve,
-    /// See [`Node::states`].
+    /// The estimated number of NFA states, including those for case folding. See [`Node::states`].
     states: u64,
     engines: Mutex<Option<Arc<Engines>>>,
 }
@@ -71,7 +77,8 @@ struct Engines {
     pike_vm: PikeVM,
 }
 
-/// The texts that an NFA can read. With dots for all of Unicode, a list of hosts takes two to four times the memory.
+/// The kind of text that an NFA is compiled for. ASCII is used while possible, because with dots that match all of
+/// Unicode, a list of hosts takes two to four times the memory.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 enum Alphabet {
     Ascii,
@@ -79,7 +86,7 @@ enum Alphabet {
 }
 
 impl Program {
-    /// `node` is `source`, parsed.
+    /// Returns the program for the pattern `source`, which equal patterns share. `node` is its syntax tree.
     pub fn shared(source: &str, node: &Node) -> Result<Arc<Self>, RegexError> {
         PROGRAMS.get_or_make(source, |source| Self::new(source, node))
     }
@@ -89,7 +96,8 @@ impl Program {
         RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
         RegexError::check_size(states, STATES_MAX, "states")?;
 
-        // This estimate is too coarse to refuse a stored pattern by it.
+        // Case folding is added only after the checks, because its estimate is too coarse to reject a stored pattern
+        // by.
         let states = states + node.states_of_folding();
         let start = shape::leading_text(node).into();
         Ok(Program { source, start, sieve: Sieve::of(node), states, engines: Mutex::new(None) })
@@ -159,7 +167,7 @@ impl Program {
         self.states
     }
 
-    /// The one that would run on an ASCII text.
+    /// Returns the backtracker that would run on an ASCII text.
     #[cfg(test)]
     pub fn backtracker(&self) -> Option<BoundedBacktracker> {
         Some(self.engines(Alphabet::Ascii)?.backtracker.clone())

@@ -1,27 +1,29 @@
-//! Patterns that need no program: a few plain texts, or plain texts with `.*` and `.+` between them.
+//! Fast paths for simple patterns that need not be compiled: a short list of literal texts, or literal texts with `.*`
+//! and `.+` between them.
 
 use super::ast::{Class, ClassItem, GroupKind, Look, Node};
 
-/// Limit of the texts in a [`Shape::Texts`]. Handwritten lists are shorter.
+/// The maximum number of texts in a [`Shape::Texts`]. Handwritten lists are shorter.
 const TEXTS_MAX: usize = 256;
-/// Limit of their total size. Beyond it a compiled program is cheaper.
+/// The maximum total size of the texts in a [`Shape::Texts`]. Beyond it a compiled program is cheaper.
 const TEXTS_BYTES_MAX: usize = 64 << 10;
 
-/// The size of a state of a compiled program.
+/// The size in bytes of one NFA state, for expressing a shape's memory in states.
 const STATE_BYTES: usize = 24;
 
-/// A simple anchored pattern.
+/// An anchored pattern that is simple enough to be matched by string comparisons.
 #[derive(Debug, PartialEq)]
 pub(super) enum Shape {
-    /// One of these, sorted and without repetition.
+    /// Matches exactly these texts, which are sorted and deduplicated.
     Texts(Box<[Box<str>]>),
-    /// `start`, then for each gap some characters, and its text; the last one ends the value.
+    /// Matches `start`, and then for each gap a wildcard (`.*` or `.+`) and the gap's text. The last text must end the
+    /// value.
     Gaps { start: Box<str>, gaps: Box<[Gap]> },
 }
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Gap {
-    /// `.+`: at least one character.
+    /// Whether the wildcard is `.+`, which needs at least one character, rather than `.*`.
     some: bool,
     text: Box<str>,
 }
@@ -41,7 +43,7 @@ impl Shape {
         }
     }
 
-    /// The states of a program that would take as much memory.
+    /// Returns the shape's memory use, expressed as a number of NFA states.
     pub(super) fn states(&self) -> u64 {
         let of_text = |text: &str| 1 + (text.len() / STATE_BYTES) as u64;
         match self {
@@ -58,7 +60,8 @@ impl Shape {
     }
 }
 
-/// Taking the first occurrence of each text leaves the most input for the rest, so no backtracking is needed.
+/// Returns whether `rest` matches the sequence `gaps`. Taking the first occurrence of each text leaves the most input
+/// for the later gaps, so no backtracking is needed.
 fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
     for (i, gap) in gaps.iter().enumerate() {
         if gap.some {
@@ -81,7 +84,7 @@ fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
     rest.is_empty()
 }
 
-/// The shape of an anchored pattern, if it has one.
+/// Returns the anchored pattern `node` as a [`Shape`], or `None` if it is not simple enough.
 pub(super) fn of(node: &Node) -> Option<Shape> {
     let inner = without_anchors(node)?;
     let Some(mut texts) = texts(inner) else { return gaps(inner) };
@@ -91,7 +94,7 @@ pub(super) fn of(node: &Node) -> Option<Shape> {
     Some(Shape::Texts(texts.into_iter().map(String::into_boxed_str).collect()))
 }
 
-/// The plain characters that an anchored pattern begins with, under which a silence can be indexed.
+/// Returns the literal prefix of the anchored pattern `node`, under which a silence can be indexed. It may be empty.
 pub(super) fn leading_text(node: &Node) -> String {
     let Some(Node::Concat(nodes)) = without_anchors(node) else { return String::new() };
 
@@ -106,7 +109,8 @@ pub(super) fn leading_text(node: &Node) -> String {
     text
 }
 
-/// The pattern between `^` and `$`, without redundant groups and anchors. `None` unless it is anchored at both ends.
+/// Returns the part of `node` between `^` and `$`, without redundant groups and anchors. `None` unless it is anchored
+/// at both ends.
 fn without_anchors(node: &Node) -> Option<&Node> {
     let Node::Concat(nodes) = node else { return None };
     let [Node::Look(Look::Begin | Look::TextBegin), inner, Node::Look(Look::End | Look::TextEnd)] = nodes.as_slice()
@@ -118,7 +122,7 @@ fn without_anchors(node: &Node) -> Option<&Node> {
     Some(without_anchors(inner).unwrap_or(inner))
 }
 
-/// The inside of a group; `None` if flags change its meaning.
+/// Returns `node` without the groups around it, or `None` if one of those groups sets flags.
 fn ungrouped(mut node: &Node) -> Option<&Node> {
     while let Node::Group { kind, node: inner } = node {
         if let GroupKind::Plain(flags) = kind
@@ -131,7 +135,7 @@ fn ungrouped(mut node: &Node) -> Option<&Node> {
     Some(node)
 }
 
-/// All texts that match, if they are few.
+/// Returns all texts that `node` matches, or `None` if they are too many or cannot be listed.
 fn texts(node: &Node) -> Option<Vec<String>> {
     let found = match node {
         Node::Literal(c) => vec![c.to_string()],
@@ -199,7 +203,8 @@ fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
     Some(())
 }
 
-/// `[123]`, `[a-c]`.
+/// Returns the characters of a small class such as `[123]` or `[a-c]`. `None` if the class is large, negated or
+/// predefined.
 fn class_texts(class: &Class) -> Option<Vec<String>> {
     let mut found = Vec::new();
     for item in &class.items {
@@ -223,7 +228,7 @@ fn gaps(node: &Node) -> Option<Shape> {
         match node {
             Node::Literal(c) => gaps.last_mut().map_or(&mut start, |(_, text)| text).push(*c),
             Node::Repeat { node, min: min @ (0 | 1), max: None, .. } if **node == Node::Dot => match gaps.last_mut() {
-                // Next to another gap only one of them may ask for a character.
+                // Adjacent wildcards merge into one gap, which can require at most one character.
                 Some((some, text)) if text.is_empty() => {
                     if *some && *min == 1 {
                         return None;

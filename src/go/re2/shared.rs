@@ -1,4 +1,4 @@
-//! One copy of what is compiled from equal sources, for as long as somebody uses it.
+//! An interning table: equal patterns share one compiled value, for as long as any of them is in use.
 
 use std::{
     collections::HashMap,
@@ -15,7 +15,7 @@ pub(super) struct Shared<T>(Mutex<Table<T>>);
 
 struct Table<T> {
     by_source: HashMap<Arc<str>, Weak<T>>,
-    /// The size at which unused entries are removed.
+    /// The number of entries at which the unused ones are next removed.
     sweep_at: usize,
 }
 
@@ -24,7 +24,8 @@ impl<T> Shared<T> {
         Shared(Mutex::new(Table { by_source: HashMap::new(), sweep_at: SWEEP_AT_LEAST }))
     }
 
-    /// `make` runs without the lock, and gets the table's copy of the source.
+    /// Returns the shared value for `source`, or creates it with `make`. `make` runs without the lock, and gets the
+    /// table's copy of `source`.
     pub fn get_or_make(
         &self,
         source: &str,

@@ -1,14 +1,14 @@
-//! Rules out most texts that a pattern does not match, without its program.
+//! A prefilter that rules out most texts that a pattern does not match, without compiling the pattern.
 //!
-//! A text can match an alternative only if it has every three characters that stand in a row there. The sieve may let
-//! too much pass, but never too little.
+//! A trigram is three consecutive characters. A text can match an alternative of the pattern only if it contains all
+//! trigrams of that alternative's literals. The filter has false positives, but no false negatives.
 
 use super::ast::Node;
 
-/// A longer text has so many triples that it would mostly pass.
+/// The maximum length of a text that is filtered. A longer text has so many trigrams that it would mostly pass anyway.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// The triples that each alternative of a pattern requires.
+/// A prefilter for one pattern. It holds the trigrams that each alternative of the pattern requires.
 #[derive(Debug)]
 pub(super) struct Sieve(Box<[Triples]>);
 
@@ -17,7 +17,7 @@ impl Sieve {
         Sieve(alternatives(node).into())
     }
 
-    /// The work for one text.
+    /// Returns the cost of filtering one text, which is the number of alternatives.
     pub fn steps(&self) -> u64 {
         self.0.len() as u64
     }
@@ -32,21 +32,21 @@ impl Sieve {
     }
 }
 
-/// A set with one bit for each hash of three characters.
+/// A set of trigrams, stored as one bit for each of 256 hash values.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Triples([u64; 4]);
 
 impl Triples {
     const NONE: Self = Triples([0; 4]);
 
-    /// No triple reaches across a `None`.
+    /// Returns the trigrams in `characters`. A `None` breaks the sequence, so no trigram spans it.
     fn of(characters: impl Iterator<Item = Option<u8>>) -> Self {
         let mut triples = Self::NONE;
         let mut last = [None; 3];
         for character in characters {
             last = [last[1], last[2], character];
             if let [Some(a), Some(b), Some(c)] = last {
-                // The top byte of a product with the golden ratio depends on all three.
+                // Fibonacci hashing: the top byte of the product depends on all three characters.
                 let [hash, ..] = u32::from_be_bytes([0, a, b, c]).wrapping_mul(0x9e37_79b1).to_be_bytes();
                 triples.0[usize::from(hash / 64)] |= 1 << (hash % 64);
             }
@@ -59,7 +59,8 @@ impl Triples {
     }
 }
 
-/// Case is always ignored, so flags do not matter. Only the Kelvin sign and the long s fold into ASCII.
+/// Folds `c` to lower-case ASCII, or returns `None` for any other character. The filter always ignores case, so flags
+/// do not matter. Outside ASCII, only the Kelvin sign and the long s fold into it.
 fn folded(c: char) -> Option<u8> {
     match c {
         '\u{212a}' => Some(b'k'),
@@ -68,7 +69,8 @@ fn folded(c: char) -> Option<u8> {
     }
 }
 
-/// A text that matches has all triples of at least one of these.
+/// Returns a set of trigrams for each alternative of `node`. A text that matches contains all trigrams of at least one
+/// set.
 fn alternatives(node: &Node) -> Vec<Triples> {
     match node {
         Node::Group { node, .. } | Node::Repeat { node, min: 1.., .. } => alternatives(node),
@@ -81,7 +83,8 @@ fn alternatives(node: &Node) -> Vec<Triples> {
     }
 }
 
-/// Of several lists only the longest is kept, because their combinations would be too many.
+/// Like [`alternatives`], for the concatenation of `nodes`. If several of them have alternatives, only the longest list
+/// is used, because their combinations would be too many.
 fn alternatives_of_sequence(nodes: &[Node]) -> Vec<Triples> {
     let literals = nodes.iter().map(|node| if let Node::Literal(c) = node { folded(*c) } else { None });
     let mut common = Triples::of(literals);

@@ -13,7 +13,7 @@ fn compile_anchored(pattern: &str) -> Result<Regex, RegexError> {
     compile(&anchored(pattern))
 }
 
-/// As matchers read it.
+/// Compiles `pattern` as matchers interpret it: anchored, and with a dot that matches line breaks.
 fn matcher_program(pattern: &str) -> Result<Regex, RegexError> {
     compile(&format!("(?s){}", anchored(pattern)))
 }
@@ -232,7 +232,7 @@ fn invalid_patterns_get_alertmanagers_errors() {
     }
 }
 
-/// Pattern, texts that match, texts that do not.
+/// A pattern, the texts that it matches, and the texts that it does not.
 type Case = (&'static str, &'static [&'static str], &'static [&'static str]);
 
 const MATCHING: &[Case] = &[
@@ -607,7 +607,7 @@ fn pattern_of(atoms: &'static str) -> impl Strategy<Value = String> {
     })
 }
 
-/// All texts of up to so many of these characters.
+/// Returns all texts of up to `length` characters from `characters`.
 fn all_texts(characters: &str, length: usize) -> Vec<String> {
     let mut texts = vec![String::new()];
     if length > 0 {

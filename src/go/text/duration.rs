@@ -1,4 +1,5 @@
-//! Three notations of durations: Go's, the same with days and weeks (command-line flags), Prometheus'.
+//! Parses and formats durations in three notations: Go's, Go's with days and weeks (for command-line flags), and
+//! Prometheus's.
 
 use std::{fmt::Write as _, time::Duration};
 
@@ -34,7 +35,7 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 const WEEK: u64 = 7 * DAY;
 
-/// Go's `time.ParseDuration`: `1h30m`, `1.5h`, `-300ms`, `0`.
+/// Parses a duration as Go's `time.ParseDuration` does: `1h30m`, `1.5h`, `-300ms`, `0`.
 pub fn parse_go_duration(text: &str) -> Result<TimeDelta, DurationError> {
     parse_go(text, |unit| match unit {
         "ns" => Some(NANOSECOND),
@@ -47,7 +48,7 @@ pub fn parse_go_duration(text: &str) -> Result<TimeDelta, DurationError> {
     })
 }
 
-/// As [`parse_go_duration`], with days (`d`) and weeks (`w`) as well: the notation of command-line flags.
+/// Parses the duration of a command-line flag: like [`parse_go_duration`], but also with days (`d`) and weeks (`w`).
 pub fn parse_flag_duration(text: &str) -> Result<TimeDelta, DurationError> {
     parse_go(text, |unit| match unit {
         "ns" => Some(NANOSECOND),
@@ -111,7 +112,7 @@ fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
-/// `whole.fraction` units, truncated to nanoseconds.
+/// Returns `whole.fraction` times `unit` in nanoseconds, truncated. `None` if `whole` overflows.
 fn part(whole: &str, fraction: &str, unit: u64) -> Option<u128> {
     let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
 
@@ -122,7 +123,7 @@ fn part(whole: &str, fraction: &str, unit: u64) -> Option<u128> {
     Some(u128::from(whole) * u128::from(unit) + numerator * u128::from(unit) / denominator)
 }
 
-/// Go's `Duration.String`: `1h0m0s`, `1m30s`, `1.5s`, `10ns`, `0s`.
+/// Formats `duration` as Go's `Duration.String` does: `1h0m0s`, `1m30s`, `1.5s`, `10ns`, `0s`.
 #[must_use]
 pub fn format_go_duration(duration: TimeDelta) -> String {
     let nanos = i128::from(duration.num_seconds()) * i128::from(SECOND) + i128::from(duration.subsec_nanos());
@@ -151,7 +152,7 @@ pub fn format_go_duration(duration: TimeDelta) -> String {
     }
 }
 
-/// `value / unit`, a power of ten, without trailing zeros.
+/// Formats `value / unit` as a decimal number without trailing zeros. `unit` must be a power of ten.
 fn decimal(value: u128, unit: u128) -> String {
     let whole = value / unit;
     let rest = value % unit;
@@ -164,7 +165,8 @@ fn decimal(value: u128, unit: u128) -> String {
     format!("{whole}.{}", digits.trim_end_matches('0'))
 }
 
-/// Units of the Prometheus notation from large to small, in milliseconds; whether a printed one must divide exactly.
+/// The units of Prometheus's notation, from large to small: the name, the length in milliseconds, and whether the unit
+/// is printed only if it divides the duration exactly.
 const PROMETHEUS_UNITS: [(&str, u64, bool); 7] = [
     ("y", 365 * DAY / MILLISECOND, true),
     ("w", WEEK / MILLISECOND, true),
@@ -175,7 +177,8 @@ const PROMETHEUS_UNITS: [(&str, u64, bool); 7] = [
     ("ms", 1, false),
 ];
 
-/// The notation of the configuration file: `1d12h`, `5m`, `0`; whole numbers, units from large to small.
+/// Parses a duration in the notation of the configuration file: `1d12h`, `5m`, `0`. Numbers must be whole, and units
+/// must go from large to small.
 pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> {
     match text {
         "" => return Err(DurationError::Empty),
@@ -212,14 +215,15 @@ pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> 
         rest = next;
     }
 
-    // What Go's 64-bit nanoseconds hold: about 292 years.
+    // The limit is the range of Go's 64-bit nanoseconds, about 292 years.
     if total_ms > i64::MAX.unsigned_abs() / MILLISECOND {
         return Err(DurationError::OutOfRange);
     }
     Ok(Duration::from_millis(total_ms))
 }
 
-/// Largest unit first, years and weeks only where they divide exactly: `90d`, `2w`, `1d12h`, `0s`.
+/// Formats `duration` as Prometheus does: `90d`, `2w`, `1d12h`, `0s`. Years and weeks are used only where they divide
+/// it exactly.
 #[must_use]
 pub fn format_prometheus_duration(duration: Duration) -> String {
     let mut rest = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);

@@ -1,10 +1,10 @@
-//! Go's double-quoted string literals, and the label-set text made of them.
+//! Quotes and unquotes Go's double-quoted string literals.
 
 use std::sync::LazyLock;
 
 use regex::Regex;
 
-/// `text` as a Go string literal in double quotes (`strconv.Quote`).
+/// Returns `text` as a Go string literal in double quotes, as `strconv.Quote` does.
 #[must_use]
 pub fn quote(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
@@ -12,7 +12,7 @@ pub fn quote(text: &str) -> String {
     out
 }
 
-/// Appends [`quote`] of `text`.
+/// Appends `text` to `out` as a Go string literal. See [`quote`].
 pub fn push_quoted(out: &mut String, text: &str) {
     out.push('"');
     for c in text.chars() {
@@ -58,7 +58,7 @@ pub enum UnquoteError {
     NotUtf8,
 }
 
-/// The value of a double-quoted Go string literal (`strconv.Unquote`).
+/// Returns the value of the double-quoted Go string `literal`, as `strconv.Unquote` does.
 pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
     let inner = literal.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).ok_or(UnquoteError::Syntax)?;
 
@@ -75,7 +75,7 @@ pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
     String::from_utf8(bytes).map_err(|_| UnquoteError::NotUtf8)
 }
 
-/// One escape, its backslash already read.
+/// Decodes one escape from `rest`, whose backslash has already been read, and appends its bytes to `out`.
 fn unescape(rest: &mut std::str::Chars<'_>, out: &mut Vec<u8>) -> Result<(), UnquoteError> {
     let byte = match rest.next().ok_or(UnquoteError::Syntax)? {
         'a' => 0x07,

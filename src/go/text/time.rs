@@ -10,16 +10,17 @@ use crate::base::clock::Time;
 #[error("cannot read {} as a date and time", quote(.0))]
 pub struct TimeError(pub String);
 
-/// Reads RFC 3339 and the shorter forms of the API; the empty text is the Unix epoch.
+/// Parses a timestamp in RFC 3339 or in one of the shorter forms that the API accepts. An empty `text` is the Unix
+/// epoch.
 ///
-/// `2006-01-02`, `2006-01-02 15:04:05`, `2006-01-02T15:04`, `…T15:04Z`, `…T15:04:05` (UTC), and
-/// `…T15:04:05` with `Z` or an offset, whose colon may be missing. Seconds may have a fraction, of
-/// which nine digits count.
+/// The forms are `2006-01-02`, `2006-01-02 15:04:05`, `2006-01-02T15:04`, `…T15:04Z`, `…T15:04:05` (UTC), and
+/// `…T15:04:05` with `Z` or an offset, whose colon may be missing. Seconds may have a fraction, of which nine digits
+/// count.
 pub fn parse_time(text: &str) -> Result<Time, TimeError> {
     parse_zoned_time(text).map(|(time, _)| time)
 }
 
-/// The same, with the offset that the text has, in minutes east of UTC.
+/// Like [`parse_time`], but also returns the zone offset of `text`, in minutes east of UTC.
 pub fn parse_zoned_time(text: &str) -> Result<(Time, i16), TimeError> {
     if text.is_empty() {
         return Ok((DateTime::UNIX_EPOCH, 0));
@@ -69,7 +70,7 @@ fn read_time(text: &str) -> Option<(Time, i16)> {
     Some((utc, minutes))
 }
 
-/// What is left of the text.
+/// A cursor over the unparsed rest of a timestamp.
 struct Input<'a>(&'a [u8]);
 
 impl Input<'_> {
@@ -98,7 +99,8 @@ impl Input<'_> {
         Some(value)
     }
 
-    /// Nanoseconds behind a point or comma; zero if there is neither.
+    /// Parses a fraction of a second, after a point or comma, into nanoseconds. Returns 0 if there is no fraction, and
+    /// `None` if it has no digits.
     fn fraction(&mut self) -> Option<u32> {
         if self.byte(b'.').is_none() && self.byte(b',').is_none() {
             return Some(0);
@@ -115,7 +117,7 @@ impl Input<'_> {
         (count > 0).then_some(nanos)
     }
 
-    /// Seconds east of Greenwich; UTC if the text ends here.
+    /// Parses a zone offset into seconds east of UTC. `Z` and the end of the text give 0.
     fn offset_s(&mut self) -> Option<i64> {
         if self.is_done() || self.byte(b'Z').is_some() {
             return Some(0);
@@ -135,19 +137,19 @@ impl Input<'_> {
     }
 }
 
-/// Go's zero time, 0001-01-01T00:00:00Z: how JSON says "not set".
+/// Returns whether `time` is Go's zero time, 0001-01-01T00:00:00Z, which in JSON means "not set".
 #[must_use]
 pub fn is_go_zero(time: Time) -> bool {
     time.timestamp() == -62_135_596_800 && time.timestamp_subsec_nanos() == 0
 }
 
-/// The API's form: milliseconds, cut off, always three digits: `2024-05-06T07:08:09.123Z`.
+/// Formats `time` for the API, truncated to milliseconds and always with three decimals: `2024-05-06T07:08:09.123Z`.
 #[must_use]
 pub fn format_api_time(time: Time) -> String {
     let mut out = String::with_capacity(24);
     push_seconds(&mut out, time);
 
-    // A leap second is kept by chrono as a fraction above one second; it cannot be parsed in, only computed.
+    // chrono stores a leap second as a fraction above one second. Parsing never produces one, but computation can.
     let ms = (time.nanosecond() / 1_000_000).min(999);
     out.push('.');
     push_padded(&mut out, ms, 3);
@@ -155,7 +157,8 @@ pub fn format_api_time(time: Time) -> String {
     out
 }
 
-/// Appends Go's `RFC3339Nano` form: no trailing zeros, no fraction if it is zero.
+/// Appends `time` in UTC in Go's `RFC3339Nano` format. The fraction has no trailing zeros, and is left out if it is
+/// zero.
 pub fn push_rfc3339_nano(out: &mut String, time: Time) {
     push_seconds(out, time);
 
@@ -169,7 +172,7 @@ pub fn push_rfc3339_nano(out: &mut String, time: Time) {
     out.push('Z');
 }
 
-/// The same in a zone that is so many seconds east of UTC.
+/// Like [`push_rfc3339_nano`], but in the zone that is `offset` seconds east of UTC.
 pub fn push_rfc3339_nano_at(out: &mut String, time: Time, offset: i32) {
     let local = match time.checked_add_signed(TimeDelta::seconds(offset.into())) {
         Some(local) if offset != 0 => local,
@@ -185,7 +188,8 @@ pub fn push_rfc3339_nano_at(out: &mut String, time: Time, offset: i32) {
     push_padded(out, offset.unsigned_abs() / 60 % 60, 2);
 }
 
-/// `2024-05-06T07:08:09`. By hand, since alerts are written by the hundred thousand.
+/// Appends `time` to the second, as in `2024-05-06T07:08:09`. It is formatted by hand for speed, because a response may
+/// have hundreds of thousands of alerts.
 fn push_seconds(out: &mut String, time: Time) {
     // Converted once, because each accessor of a zoned time would convert it again.
     let time = time.naive_utc();
@@ -202,7 +206,7 @@ fn push_seconds(out: &mut String, time: Time) {
     }
 }
 
-/// `value` in `width` decimal digits, at most ten.
+/// Appends `value` with leading zeros as `width` decimal digits. `width` must be at most ten.
 fn push_padded(out: &mut String, value: u32, width: u32) {
     for place in (0..width).rev() {
         let digit = value / 10u32.pow(place) % 10;

@@ -1,8 +1,8 @@
-//! Typed structures from YAML nodes, strictly: what is unknown or doubled is an issue with its line.
+//! Decodes typed structures from YAML nodes. Decoding is strict: an unknown or duplicate key is an error.
 //!
-//! Issues of type (a word for a number, an unknown key) and failed checks ([`Stop`]) are collected over the whole
-//! document as [`Fault`]s, each with its path.
-//! No message repeats more of a value than a short scalar given for a number or a boolean.
+//! There are two kinds of errors. An *issue* is one of Go's unmarshal errors, such as a wrong type or an unknown key. A
+//! [`Stop`] is a failed validation check. Both are collected over the whole document as [`Fault`]s, each with its path.
+//! No message quotes a value, except for a short scalar where a number or a boolean was expected.
 
 use std::{any::Any, path::Path};
 
@@ -15,24 +15,27 @@ use super::{
     tree::{Kind, NodeId, Tag, Tree},
 };
 
-/// Nodes seen through aliases may be most of a small document, but little of a large one.
+/// The maximum fraction of the decoded nodes that may be reached through aliases. It falls from this value to
+/// `ALIAS_RATIO_LARGE` as the number of decoded nodes grows from `STEPS_SMALL` to `STEPS_LARGE`.
 const ALIAS_RATIO_SMALL: f64 = 0.99;
 const ALIAS_RATIO_LARGE: f64 = 0.10;
 const STEPS_SMALL: f64 = 400_000.0;
 const STEPS_LARGE: f64 = 4_000_000.0;
-/// Aliases can nest deeper than the text does.
+/// The maximum nesting depth while decoding. It is checked again here, because aliases can nest deeper than the text
+/// does.
 const DEPTH_MAX: u32 = 600;
 
-/// A failed check. It ends the reading of one value; the rest of the document is still read.
+/// The error of a failed validation check. It stops the decoding of one value. The rest of the document is still
+/// decoded, unless `is_fatal` is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
-    /// Of the value or block that was checked.
+    /// The line of the value or block that was checked. `None` until the decoder fills it in.
     pub line: Option<u32>,
     pub reason: String,
     pub kind: FaultKind,
-    /// See [`Stop::at_key`].
+    /// The key or `[index]` inside the checked block that the error is about. See [`Stop::at_key`].
     pub key: Option<String>,
-    /// Ends the reading of the whole document.
+    /// Whether the error stops the decoding of the whole document.
     pub is_fatal: bool,
 }
 
@@ -49,13 +52,14 @@ impl Stop {
         Stop { line: Some(line), is_fatal: true, ..Stop::because(reason) }
     }
 
-    /// The check depends only on this key or `[index]`. It is reported there, even if other keys have faults.
+    /// Attributes the error to `key`, a key or an `[index]` on which alone the check depends. The error is then
+    /// reported at that key, even if other keys of the block have faults.
     #[must_use]
     pub fn at_key(self, key: impl Into<String>) -> Self {
         Stop { key: Some(key.into()), ..self }
     }
 
-    /// `path` is that of the value or block that was checked.
+    /// Converts the error into a [`Fault`]. `path` is the path of the value or block that was checked.
     #[must_use]
     pub fn into_fault(self, path: &str) -> Fault {
         let mut fault = Fault {
@@ -73,17 +77,18 @@ impl Stop {
     }
 }
 
-/// What checks need to know beside the document.
+/// The inputs of validation checks that do not come from the document.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
-    /// Where relative paths start.
+    /// The folder that relative paths are resolved against.
     pub dir: &'a Path,
-    /// What the document's own checks need. See [`Context::option`].
+    /// A setting of any type that the caller passes to the checks, such as the matcher parsing mode. See
+    /// [`Context::option`].
     pub option: &'a (dyn Any + Sync),
 }
 
 impl Context<'_> {
-    /// The option if it has this type, or else the default.
+    /// Returns the field `option` if it has the type `T`, and otherwise the default of `T`.
     #[must_use]
     pub fn option<T: Any + Copy + Default>(&self) -> T {
         (self.option as &dyn Any).downcast_ref().copied().unwrap_or_default()
@@ -96,26 +101,26 @@ impl Default for Context<'_> {
     }
 }
 
-/// Something that is read from a node. `self` holds what was there before: a default.
+/// A type that can be decoded from a YAML node. It is decoded in place, so `self` holds the default beforehand.
 pub trait Decode {
-    /// Returns `Ok(false)` if the node could not be read and an issue was noted.
+    /// Decodes the node `id` into `self`. Returns `Ok(false)` if it could not, and `decoder` has recorded why.
     ///
     /// # Errors
-    /// A check failed.
+    /// A validation check failed.
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
 }
 
-/// What can be written back; the counterpart of [`Decode`].
+/// A type that can be written back as YAML, for the configuration dump. It is the counterpart of [`Decode`].
 pub trait Dump {
     fn dump(&self) -> Doc;
-    /// The dump with its secrets, to compare settings; never to be shown. A type that masks something, or that holds
-    /// other types, overrides it.
+    /// Returns the dump with its secrets in plain text, for comparing settings. It must never be shown. A type that
+    /// masks something, or that contains other types, overrides this method.
     fn unmasked(&self) -> Doc {
         self.dump()
     }
-    /// Left out of a dump unless its key is always printed.
+    /// Returns whether this is the type's zero value, which a dump leaves out unless its key is marked `always`.
     fn is_zero(&self) -> bool;
-    /// Adds the structures in this type to `blocks`, for the test of the manual.
+    /// Adds the keys of the structures in this type to `blocks`, for the test that compares them with the manual.
     #[cfg(test)]
     fn describe(_blocks: &mut Blocks)
     where
@@ -124,20 +129,22 @@ pub trait Dump {
     }
 }
 
-/// For the label of each structure, its keys with their types in Rust and their defaults.
+/// The keys of each structure, by its label. Each key has its name, its Rust type and its default.
 #[cfg(test)]
 pub type Blocks = std::collections::BTreeMap<&'static str, Vec<(&'static str, &'static str, Doc)>>;
 
-/// A map of known keys. [`structure!`](super::structure) writes this.
+/// A struct that is decoded from a YAML map with fixed keys. [`structure!`](super::structure) implements this trait.
 pub trait Structure: Default {
-    /// In messages: the key it stands under.
+    /// The structure's name in error messages, which is the key that it appears under.
     const LABEL: &'static str;
-    /// In the order of a dump.
+    /// Returns the structure's keys, in the order of a dump.
     fn keys() -> Vec<&'static str>;
-    /// With the defaults that hold when the structure is given, but not this key.
+    /// Returns the value that decoding starts from, in which each key has its default.
     fn initial() -> Self;
+    /// Decodes the node `id` into the field for `key`. Returns `Ok(false)` if it could not.
+    ///
     /// # Errors
-    /// A check failed.
+    /// A validation check failed.
     fn decode_field(&mut self, key: &str, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
 }
 
@@ -161,12 +168,12 @@ pub struct Decoder<'t> {
     pub context: Context<'t>,
     /// Warnings about values that were accepted.
     pub warnings: Vec<String>,
-    /// Issues and failed checks, at most [`FAULTS_MAX`].
+    /// The decoding errors and failed checks so far, at most [`FAULTS_MAX`].
     pub faults: Vec<Fault>,
     fault_count: usize,
     first_stop: Option<Stop>,
     key_checks: Vec<Stop>,
-    /// Of the value that is being read.
+    /// The path of the value that is being decoded, such as `route.routes[0]`.
     path: String,
     issues: Vec<String>,
     steps: u64,
@@ -195,13 +202,13 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// What was noted so far.
+    /// Returns the unmarshal errors so far, such as wrong types and unknown keys, each with its line.
     #[must_use]
     pub fn issues(&self) -> &[String] {
         &self.issues
     }
 
-    /// Records an issue of the value that is being read.
+    /// Records the unmarshal error `text` for the value that is being decoded.
     pub fn issue(&mut self, line: u32, text: impl std::fmt::Display) {
         self.key_issue(line, "", FaultKind::Other, text.to_string(), &[]);
     }
@@ -222,7 +229,8 @@ impl<'t> Decoder<'t> {
         self.record(stop.into_fault(&self.path));
     }
 
-    /// For a structure's `check` that can find several faults: each result counts as if `check` had returned it.
+    /// Records the error in `result`, if any, for `key`, as if the structure's `check` had returned it. This lets one
+    /// `check` report several faults.
     pub fn check_key(&mut self, key: &str, result: Result<(), Stop>) {
         if let Err(stop) = result {
             self.key_checks.push(stop.at_key(key));
@@ -236,7 +244,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Alertmanager's message for the document: the first failed check, else all issues. `None`: it has no faults.
+    /// Returns Alertmanager's error message for the document: the first failed check, or else all unmarshal errors.
+    /// `None` if the document has no faults.
     #[must_use]
     pub fn message(&self) -> Option<String> {
         match &self.first_stop {
@@ -247,7 +256,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Reads the value at a key or `[index]`, and records its failed check.
+    /// Runs `read` with `step`, a key or an `[index]`, appended to the current path. A failed check that is not fatal
+    /// is recorded and becomes `Ok(false)`.
     pub(super) fn within(
         &mut self,
         step: &str,
@@ -268,10 +278,10 @@ impl<'t> Decoder<'t> {
         result
     }
 
-    /// Reads a structure and checks it. Returns whether it has no faults.
+    /// Decodes the node `id` into `into`, and validates it with `check`. Returns whether it has no faults.
     ///
     /// # Errors
-    /// The document cannot be read further.
+    /// A fatal error has stopped the decoding of the document.
     pub fn checked_structure<T: Structure>(
         &mut self,
         id: NodeId,
@@ -295,7 +305,8 @@ impl<'t> Decoder<'t> {
                 if is_complete {
                     decoder.fail(stop);
                 } else if stop.key.is_some() {
-                    // Any other failure may only be a consequence of a key that could not be read.
+                    // Some keys could not be decoded. Only failures that are tied to one key count, because any other
+                    // may be a mere consequence.
                     let fault = stop.into_fault(&decoder.path);
                     if !decoder.faults.iter().any(|known| known.is_within(&fault.path)) {
                         decoder.record(fault);
@@ -312,14 +323,14 @@ impl<'t> Decoder<'t> {
         self.tree.line(id)
     }
 
-    /// The stop, with the node's line unless it has one.
+    /// Returns `stop` with the line of the node `id`, unless it already has a line.
     #[must_use]
     pub fn at(&self, mut stop: Stop, id: NodeId) -> Stop {
         stop.line.get_or_insert(self.tree.line(id));
         stop
     }
 
-    /// Whether the node, through aliases, is null.
+    /// Returns whether the node `id` is null, following aliases.
     #[must_use]
     pub fn is_null(&self, mut id: NodeId) -> bool {
         while let Kind::Alias(target) = self.tree.kind(id) {
@@ -332,10 +343,11 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Goes into a node: resolves aliases, keeps depth and budget.
+    /// Calls `read` with the content and the line of the node `id`, following an alias. It enforces the limits on depth
+    /// and alias expansion.
     ///
     /// # Errors
-    /// The budget is used up, a tag is wrong, or `read` fails.
+    /// A limit is exceeded, a tag does not fit its value, or `read` fails.
     pub fn enter<R>(
         &mut self,
         id: NodeId,
@@ -348,7 +360,7 @@ impl<'t> Decoder<'t> {
         let view = match tree.kind(id) {
             Kind::Alias(target) => {
                 self.alias_depth += 1;
-                // An alias' target is never an alias: this goes one step deeper and no more.
+                // The target of an alias is never an alias, so one step is enough.
                 let result = self.enter_target(*target, read);
                 self.alias_depth -= 1;
                 return result;
@@ -411,7 +423,8 @@ impl<'t> Decoder<'t> {
         self.alias_steps as f64 / self.steps as f64
     }
 
-    /// Notes that the node is of the wrong kind. `wanted` ends the message.
+    /// Records that the node `view` is not of the type `wanted`, without quoting its value. Always returns `false`, the
+    /// result of a failed decode.
     pub fn mismatch(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
         let is_text = matches!(view, View::Scalar { scalar, .. } if scalar.tag() == "!!str");
         let kind = if is_text { FaultKind::TextForMap } else { FaultKind::Other };
@@ -428,7 +441,8 @@ impl<'t> Decoder<'t> {
         false
     }
 
-    /// As [`mismatch`](Self::mismatch) for numbers and booleans, which are no secrets: shows what was written.
+    /// Like [`mismatch`](Self::mismatch), but quotes the start of the value. Use it where a number or a boolean is
+    /// expected, which is not a secret.
     pub fn mismatch_shown(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
         self.mismatch_shown_as(FaultKind::Other, view, line, wanted)
     }
@@ -445,10 +459,11 @@ impl<'t> Decoder<'t> {
         false
     }
 
-    /// Reads a structure's keys into `into`.
+    /// Decodes the keys of the map `view` into `into`, and records unknown and duplicate keys. Returns `Ok(false)` if
+    /// `view` is not a map.
     ///
     /// # Errors
-    /// A check failed.
+    /// A fatal error has stopped the decoding of the document.
     pub fn structure<T: Structure>(&mut self, view: &View<'t>, line: u32, into: &mut T) -> Result<bool, Stop> {
         let View::Map(entries) = view else { return Ok(self.mismatch(view, line, T::LABEL)) };
 
@@ -505,7 +520,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Reads the map, or the maps from last to first, that a `<<` names.
+    /// Calls `read` for the value `id` of a merge key (`<<`): for one map, or for each of a list of maps from last to
+    /// first.
     pub(super) fn merge(
         &mut self,
         id: NodeId,
@@ -527,7 +543,8 @@ impl<'t> Decoder<'t> {
         })
     }
 
-    /// The text of a scalar, base64 undone.
+    /// Returns the text of the scalar `view`, with `!!binary` decoded from base64. For a list or a map it records an
+    /// error and returns `None`.
     pub(super) fn text(&mut self, view: &View<'t>, line: u32) -> Result<Option<String>, Stop> {
         match view {
             View::Scalar { scalar: Scalar::Null, .. } => Ok(Some(String::new())),

@@ -13,14 +13,16 @@ use super::{
     scalar::{self, Scalar},
 };
 
-/// Aliases can make a short text stand for any number of nodes, at any depth.
+/// The maximum number of nodes that are visited. This limit and `DEPTH_MAX` are needed because aliases can make a short
+/// text stand for any number of nodes, at any depth.
 const STEPS_MAX: usize = 2_000_000;
 const DEPTH_MAX: usize = 100;
 
-/// Reads the first document. An empty one is an empty map.
+/// Deserializes the first document of `text`. An empty document counts as an empty map.
 ///
 /// # Errors
-/// The line and the reason. No text value is quoted, because it may be a secret.
+/// The text is not YAML or does not fit `T`. The error has the line and the reason. It quotes no text value, because
+/// that may be a secret.
 pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
     let tree = Tree::parse(text.trim_start_matches('\u{feff}'))?;
     let Some(id) = tree.root() else { return from_str("{}") };
@@ -73,7 +75,7 @@ impl<'t> Node<'t> {
         SyntaxError { line: self.tree.line(self.id), reason: reason.into() }
     }
 
-    /// Gives an error this node's line, unless it has that of a node inside.
+    /// Gives the error in `result` this node's line, unless it already has the line of a nested node.
     fn here<T>(self, result: Result<T, SyntaxError>) -> Result<T, SyntaxError> {
         result.map_err(|error| if error.line == 0 { self.error(error.reason) } else { error })
     }
@@ -95,7 +97,7 @@ impl<'t> Node<'t> {
         }
     }
 
-    /// A map's own entries, and then those that `<<` adds.
+    /// Returns the map's own entries, followed by those that merge keys (`<<`) add.
     fn entries(self) -> Result<Vec<(Self, Self)>, SyntaxError> {
         let written = match self.kind() {
             Kind::Map(entries) => entries.as_slice(),
@@ -155,7 +157,7 @@ impl<'t> Node<'t> {
         })
     }
 
-    /// Where a number or a boolean is expected, quotes and case do not matter.
+    /// Visits a node where a number or a boolean is expected, ignoring quotes and case.
     fn visit_unquoted<'de, V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, SyntaxError> {
         let scalar = self.scalar().map(|(text, _)| scalar::untagged(&text.trim().to_lowercase()));
         self.visit(scalar, visitor)
@@ -213,7 +215,7 @@ impl<'de> Deserializer<'de> for Node<'_> {
         visitor.visit_unit()
     }
 
-    /// As in Go, a number may be written as `1e+06`, and loses its fraction.
+    /// Reads an integer. As in Go, it may be written as a float such as `1e+06`, whose fraction is dropped.
     fn deserialize_i64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, SyntaxError> {
         match self.scalar() {
             Some((_, Scalar::Float(value))) if value.is_finite() => self.here(visitor.visit_i64(value as i64)),

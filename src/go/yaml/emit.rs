@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::scalar::{self, Scalar};
 
-/// A document to be written, and a free-form value that was read.
+/// An untyped YAML value. It serves both as a document to be written and as a free-form value that was read.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum Doc {
     #[default]
@@ -15,13 +15,13 @@ pub enum Doc {
     Float(f64),
     Text(String),
     List(Vec<Doc>),
-    /// Written as `[a, b]`.
+    /// A list that is written in flow style, as `[a, b]`.
     FlowList(Vec<Doc>),
     Map(Vec<(Doc, Doc)>),
 }
 
 impl Doc {
-    /// The entries of a map; none for any other value.
+    /// Returns the entries of a map, or an empty list for any other value.
     #[must_use]
     pub fn into_entries(self) -> Vec<(Doc, Doc)> {
         if let Doc::Map(entries) = self { entries } else { Vec::new() }
@@ -34,7 +34,7 @@ impl From<&str> for Doc {
     }
 }
 
-/// The text of a document; ends with a line feed.
+/// Returns `doc` as YAML text that ends with a line feed.
 #[must_use]
 pub fn to_text(doc: &Doc) -> String {
     let mut out = String::new();
@@ -56,7 +56,8 @@ enum Place {
     Key,
 }
 
-/// `inline`: the first entry goes on after the dash that is already there.
+/// Writes `entries` as a block map. With `inline`, the first entry continues the current line, after the dash of a list
+/// item.
 fn write_map(out: &mut String, entries: &[(Doc, Doc)], indent: usize, inline: bool) {
     for (index, (key, value)) in entries.iter().enumerate() {
         if index > 0 || !inline {
@@ -70,7 +71,7 @@ fn write_map(out: &mut String, entries: &[(Doc, Doc)], indent: usize, inline: bo
                 out.push('\n');
                 write_map(out, entries, indent + 2, false);
             }
-            // A list below a key stands at the key's own depth.
+            // A list below a key is indented no further than the key.
             Doc::List(items) if !items.is_empty() => {
                 out.push('\n');
                 write_list(out, items, indent, false);
@@ -129,7 +130,7 @@ fn write_inline(out: &mut String, doc: &Doc, indent: usize, place: Place) {
             out.push(']');
             Ok(())
         }
-        // Maps with entries are written as blocks before they come here, except as a key, which none is.
+        // The callers write non-empty maps as blocks, and no key is a map, so this map is empty.
         Doc::Map(_) => write!(out, "{{}}"),
     };
 }
@@ -180,7 +181,8 @@ fn write_text(out: &mut String, text: &str, indent: usize, place: Place) {
     }
 }
 
-/// `1:30`, `-190:20:30.15`: numbers to other parsers of YAML 1.1.
+/// Returns whether `text` is a base-60 number such as `1:30` or `-190:20:30.15`. Other parsers of YAML 1.1 read those
+/// as numbers, so they need quotes.
 fn is_sexagesimal(text: &str) -> bool {
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
     if !unsigned.starts_with(|c: char| c.is_ascii_digit()) {
@@ -205,7 +207,7 @@ fn is_sexagesimal(text: &str) -> bool {
         && fraction.bytes().all(|b| b.is_ascii_digit() || b == b'_')
 }
 
-/// Which styles can hold a text.
+/// The YAML scalar styles in which a given text can be written.
 struct Shape {
     block_plain: bool,
     flow_plain: bool,
@@ -220,7 +222,7 @@ impl Shape {
     const ANY: Shape = Shape { block_plain: true, flow_plain: true, single_quoted: true, block: true };
 
     fn of(text: &str) -> Self {
-        // Most texts of a configuration are its keys.
+        // A fast path for plain words, because most texts of a configuration are its keys.
         let is_word = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         if is_word {
             return Shape::ANY;
@@ -243,7 +245,7 @@ impl Shape {
     }
 }
 
-/// Where a text without quotes would be read as YAML's own syntax.
+/// Whether a text without quotes would be taken for YAML syntax, in block context and in flow context.
 struct Indicators {
     in_block: bool,
     in_flow: bool,
@@ -289,7 +291,8 @@ fn is_break(c: char) -> bool {
     matches!(c, '\n' | '\r' | '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// Whether a character may stand outside double quotes. Beyond the basic plane none does, as in Alertmanager.
+/// Returns whether `c` can be written without an escape. As in Alertmanager, no character beyond the Basic Multilingual
+/// Plane can.
 fn is_printable(c: char) -> bool {
     matches!(c, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
 }
@@ -418,7 +421,7 @@ mod tests {
             let written = to_text(&doc);
             let again = read(&written);
             match (&doc, &again) {
-                // A whole number written without a fraction is an integer.
+                // A float with a whole value is written without a fraction, and so is read back as an integer.
                 (Doc::Float(_), _) => {}
                 _ => prop_assert_eq!(format!("{again:?}").replace("Float", "Int"), format!("{doc:?}").replace("Float", "Int")),
             }

@@ -1,35 +1,35 @@
-//! What is wrong in a document, and where.
+//! The errors that are found in a YAML document, with their locations.
 
-/// Faults that are kept of one document.
+/// The maximum number of faults that are kept for one document.
 pub const FAULTS_MAX: usize = 1000;
 
-/// One thing that is wrong. `reason` never holds a secret.
+/// One error in a YAML document, with its location. `reason` never contains a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fault {
-    /// From 1. `None`: the line of `path`.
+    /// The line of the error, from 1. `None` if it has to be looked up by `path`.
     pub line: Option<u32>,
-    /// `route.routes[0].receiver`; empty for the document as a whole.
+    /// The path of the faulty value, such as `route.routes[0].receiver`. Empty for the document as a whole.
     pub path: String,
     pub reason: String,
     pub kind: FaultKind,
-    /// For an unknown key: the keys that its block has.
+    /// The keys that the block allows, if the fault is an unknown key. Otherwise empty.
     pub allowed_keys: Vec<&'static str>,
 }
 
 impl Fault {
-    /// Whether it is at `path` or inside it.
+    /// Returns whether the fault is at `path` or below it.
     #[must_use]
     pub fn is_within(&self, path: &str) -> bool {
         self.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
     }
 }
 
-/// What is wrong, as far as callers tell faults apart.
+/// The category of a [`Fault`]. Only the categories that callers treat specially have a variant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FaultKind {
     NotBool,
     NotList,
-    /// A text stands where keys with values belong.
+    /// A string was given where a map was expected.
     TextForMap,
     Duration,
     Matcher,
@@ -46,13 +46,13 @@ pub enum FaultKind {
     UndefinedInterval,
     /// Keys that exclude each other are given together.
     Conflict,
-    /// A setting is neither in the receiver nor in `global`.
+    /// A required setting is set neither in the receiver nor in `global`.
     NoGlobal,
     #[default]
     Other,
 }
 
-/// Appends a key, or an index such as `[0]`.
+/// Appends `step`, a key or an index such as `[0]`, to `path`.
 pub(super) fn push_step(path: &mut String, step: &str) {
     if !path.is_empty() && !step.starts_with('[') {
         path.push('.');

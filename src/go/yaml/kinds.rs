@@ -1,4 +1,4 @@
-//! How the plain kinds of values are read and written: text, numbers, lists, maps, free-form values.
+//! The `Decode` and `Dump` implementations for the basic types: strings, numbers, lists, maps and free-form values.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -34,7 +34,8 @@ impl Decode for bool {
     }
 }
 
-/// An integer as Go's decoder takes it: a float is cut off.
+/// Converts `scalar` to an integer as Go's decoder does: a float is truncated, and null is 0. `None` for any other
+/// type.
 #[allow(clippy::cast_possible_truncation, reason = "checked by the range before")]
 fn integer(scalar: Scalar) -> Option<i128> {
     match scalar {
@@ -201,7 +202,7 @@ impl Decode for Doc {
     }
 }
 
-/// The order of keys in a dump: what is no text first.
+/// Orders the keys of a map for a dump: booleans, numbers and null come before strings.
 fn compare_keys(a: &Doc, b: &Doc) -> std::cmp::Ordering {
     let place = |key: &Doc| match key {
         Doc::Bool(value) => (0, f64::from(*value)),
@@ -231,7 +232,7 @@ fn lossy_unsigned(value: u64) -> f64 {
     value as f64
 }
 
-/// A map whose keys are whatever they are.
+/// Collects the entries of a free-form map, whose keys may be scalars of any type.
 #[derive(Default)]
 struct FreeMap {
     entries: Vec<(Doc, Doc)>,

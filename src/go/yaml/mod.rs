@@ -1,9 +1,9 @@
-//! YAML as Alertmanager's parser reads it: version 1.1 scalars over a tree of nodes that remember
-//! line, style and tag.
+//! YAML as Alertmanager's parser reads it: scalars of version 1.1, in a tree of nodes that remember their line, style
+//! and tag.
 //!
-//! [`Tree`] holds the first document of a text. [`decode`] reads typed structures from it, strictly;
-//! [`emit`] writes a [`emit::Doc`] back. Text comes from operators and may be hostile in size and depth only
-//! by accident, but nothing here may overflow a stack or run away over aliases because of it.
+//! [`Tree`] holds the first document of a text. [`decode`] reads typed structures from it, strictly, and [`emit`]
+//! writes a [`emit::Doc`] as text. The input comes from operators, so it is huge or deeply nested only by accident.
+//! Even then, nothing here may overflow the stack or expand aliases without bound.
 
 pub mod decode;
 mod deserialize;
@@ -30,22 +30,22 @@ pub enum Payload {
     Int(i64),
     UInt(u64),
     Float(f64),
-    /// Already rendered, where it comes from a template.
+    /// A string. If it comes from a template, it has already been rendered.
     Text(String),
     List(Vec<Payload>),
     Map(Vec<(String, Payload)>),
 }
 
-/// Reads one text as a free-form value, as Alertmanager reads a rendered payload string.
-/// `None` if it is no YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all
-/// kept.
+/// Parses `text` as a free-form value, as Alertmanager parses a rendered payload string. Returns `None` if it is not
+/// YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all kept.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {
     let doc = document(text).or_else(|| document(&escaped_json(text)?))?;
     Some(payload(&doc))
 }
 
-/// JSON's strings may hold characters that YAML takes only as escapes. `None` if the text is no JSON.
+/// Escapes the characters in the JSON `text` that JSON allows in strings but YAML does not. Returns `None` if `text` is
+/// not JSON.
 fn escaped_json(text: &str) -> Option<String> {
     serde_json::from_str::<serde::de::IgnoredAny>(text).ok()?;
 
@@ -59,8 +59,8 @@ fn escaped_json(text: &str) -> Option<String> {
     Some(escaped)
 }
 
-/// The documents of a text that are not empty, each with the number of lines before it. A line that begins with `---`
-/// or `...` separates documents wherever it stands.
+/// Splits `text` into its non-empty YAML documents, each with the number of lines before it. A line that begins with
+/// `---` or `...` separates documents wherever it stands.
 #[must_use]
 pub fn documents(text: &str) -> Vec<(usize, &str)> {
     let mut found = Vec::new();
@@ -99,7 +99,8 @@ pub fn documents(text: &str) -> Vec<(usize, &str)> {
     found
 }
 
-/// The rest of a line that begins with `---` or `...` as a word of its own.
+/// Returns the rest of `line` after a leading `---` or `...`, or `None` unless it begins with that marker as a word of
+/// its own.
 fn strip_document_marker(line: &str) -> Option<&str> {
     let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))?;
     let stands_alone = rest.chars().next().is_none_or(char::is_whitespace);
@@ -112,7 +113,8 @@ fn is_content(line: &str) -> bool {
     !text.is_empty() && !text.starts_with(['#', '%'])
 }
 
-/// One text as it is. `None` if it is no YAML.
+/// Parses the first document of `text` as a free-form value, keeping keys of any type. Returns `None` if it is not
+/// YAML.
 #[must_use]
 pub fn document(text: &str) -> Option<Doc> {
     let tree = Tree::parse(text).ok()?;
@@ -123,7 +125,7 @@ pub fn document(text: &str) -> Option<Doc> {
     matches!(doc.decode(&mut decoder, root), Ok(true)).then_some(doc)
 }
 
-/// What is left of a free-form value when it is rendered for sending.
+/// Converts `doc` into a [`Payload`] for sending. Map entries whose key is not a string are dropped.
 #[must_use]
 pub fn payload(doc: &Doc) -> Payload {
     match doc {

@@ -1,27 +1,27 @@
-//! What a scalar is: YAML 1.1 with the exceptions of the parser that Alertmanager uses
-//! (tests/alertmanager/configuration.md). No sexagesimal numbers; what looks like a time stays text.
+//! Resolves the type of a scalar by YAML 1.1, with the exceptions of the parser that Alertmanager uses
+//! (tests/alertmanager/configuration.md). There are no base-60 numbers, and what looks like a time stays text.
 
 use super::tree::Tag;
 
-/// A scalar's meaning. Text is not repeated here.
+/// The resolved type and value of a YAML scalar. The textual variants do not carry their text, which stays in the tree.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scalar {
     Null,
     Bool(bool),
     Int(i64),
-    /// Above `i64::MAX`.
+    /// An integer above `i64::MAX`.
     UInt(u64),
     Float(f64),
     Text,
     /// Text that looks like a date or a time.
     Timestamp,
-    /// Base64 of bytes.
+    /// Text with the tag `!!binary`, which is base64.
     Binary,
     Merge,
 }
 
 impl Scalar {
-    /// The short tag, for messages.
+    /// Returns the YAML tag of this type, such as `!!int`, for error messages.
     #[must_use]
     pub fn tag(self) -> &'static str {
         match self {
@@ -37,10 +37,11 @@ impl Scalar {
     }
 }
 
-/// Reads a scalar. `Err` holds what it is when its explicit tag says otherwise.
+/// Resolves the type and value of a scalar from its `text` and its `tag`. `plain` says that it was written without
+/// quotes and not as a block.
 ///
 /// # Errors
-/// The tag promises another kind of value than the text is.
+/// The text is not of the type that `tag` demands. The error is what the text would be without the tag.
 pub fn resolve(text: &str, plain: bool, tag: Tag) -> Result<Scalar, Scalar> {
     match tag {
         Tag::None if !plain => Ok(Scalar::Text),
@@ -68,7 +69,7 @@ fn lossy(value: i64) -> f64 {
     value as f64
 }
 
-/// What a plain scalar without a tag is.
+/// Resolves the type and value of a plain scalar that has no tag.
 #[must_use]
 pub fn untagged(text: &str) -> Scalar {
     match text {
@@ -97,7 +98,8 @@ fn number(text: &str) -> Scalar {
     float(&digits).map_or(Scalar::Text, Scalar::Float)
 }
 
-/// Decimal, `0x`, `0o` or a leading `0`, `0b`; a sign before.
+/// Parses an integer with an optional sign: decimal, hexadecimal (`0x`), octal (`0o` or a leading `0`) or binary
+/// (`0b`).
 fn integer(text: &str) -> Option<Scalar> {
     let (negative, unsigned) = match text.as_bytes().first()? {
         b'-' => (true, &text[1..]),
@@ -128,7 +130,7 @@ fn integer(text: &str) -> Option<Scalar> {
     Some(i64::try_from(magnitude).map_or(Scalar::UInt(magnitude), Scalar::Int))
 }
 
-/// `[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?`
+/// Parses a finite float of the form `[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?`.
 fn float(text: &str) -> Option<f64> {
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
     let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
@@ -147,14 +149,14 @@ fn float(text: &str) -> Option<f64> {
     if well_formed { text.parse().ok().filter(|value: &f64| value.is_finite()) } else { None }
 }
 
-/// `2001-12-14`, `2001-12-14 21:59:43`, `2001-12-14t21:59:43.10-05:00`: four digits, a dash, then a date and perhaps a
-/// time.
+/// Returns whether `text` is a date with an optional time, such as `2001-12-14`, `2001-12-14 21:59:43` or
+/// `2001-12-14t21:59:43.10-05:00`.
 fn looks_like_time(text: &str) -> bool {
     let Some(((year, month, day), time)) = split_date(text) else { return false };
     chrono::NaiveDate::from_ymd_opt(year, month, day).is_some() && time.is_none_or(is_time_of_day)
 }
 
-/// What may follow a date: a space and a time, or a `T` and a time with its zone.
+/// Returns whether `time` can follow a date in a timestamp: a space and a time, or a `T` and a time with its zone.
 fn is_time_of_day(time: &str) -> bool {
     let (clock, zoned) = match time.as_bytes().first() {
         Some(b'T' | b't') => (&time[1..], true),

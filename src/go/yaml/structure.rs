@@ -1,11 +1,11 @@
-//! The one macro by which the structures of the file are declared.
+//! The macro that declares the blocks of the configuration file.
 
-/// Declares a structure of the file: its keys in the order of a dump, their types, their defaults.
+/// Declares a struct for a block of the configuration file, and implements `Structure`, `Decode` and `Dump` for it. The
+/// input lists the keys in the order of a dump, with their types and defaults.
 ///
-/// `Default` is the zero value, which an explicit null leaves behind; `initial` has the defaults.
-/// `always` marks keys that are printed even when empty. `checked` structures have a method
-/// `check(&mut self, &mut Decoder)` that runs after all keys were read.
-/// A last line `..field: Type;` includes the keys of another structure.
+/// `Default` is the zero value, which an explicit null leaves behind; `initial` has the defaults. `always` marks keys
+/// that are printed even when empty. `checked` structures have a method `check(&mut self, &mut Decoder)` that runs
+/// after all keys were read. A last line `..field: Type;` includes the keys of another structure.
 macro_rules! structure {
     (@key $field:ident) => { stringify!($field) };
     (@key $field:ident $key:literal) => { $key };
@@ -75,7 +75,7 @@ macro_rules! structure {
                 $(
                     let key = $crate::go::yaml::structure::structure!(@key $field $($key)?);
                     let keys = blocks.entry($label).or_default();
-                    // A route holds routes.
+                    // Stop at a structure that is already described, because a route contains routes.
                     if keys.iter().any(|(known, ..)| *known == key) {
                         return;
                     }

@@ -1,4 +1,4 @@
-//! The nodes of one document.
+//! Parses one YAML document into a tree of nodes.
 
 use std::{
     borrow::Cow,
@@ -9,21 +9,23 @@ use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError};
 
 use super::scalar::{self, Scalar};
 
-/// Collections within collections; 255 nested routes, far more than anyone reads.
+/// The maximum nesting depth of lists and maps. It allows 255 nested routes, far more than any real configuration has.
 const DEPTH_MAX: usize = 512;
-/// Nodes of one document: more than 100,000 routes make.
+/// The maximum number of nodes in one document. It is more than 100,000 routes need.
 const NODES_MAX: usize = 8_000_000;
 
-/// Comments without a space before them that are tolerated: each one makes the text be parsed again.
+/// The maximum number of comments without a space before their `#` that are tolerated. Each of them makes the text be
+/// parsed again.
 const GLUED_COMMENTS_MAX: usize = 100;
-/// Line breaks in YAML 1.1 that are text in 1.2. They are invisible, and get in by copying from web pages.
+/// The characters that are line breaks in YAML 1.1 but text in 1.2. They are invisible, and get in by copying from web
+/// pages.
 const OLD_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 
-/// Place of a node in its [`Tree`].
+/// The index of a node in its [`Tree`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct NodeId(u32);
 
-/// An explicit tag, as far as it decides how a scalar is read.
+/// The explicit tag of a scalar, such as `!!int`, which decides how the scalar is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tag {
     None,
@@ -35,13 +37,14 @@ pub enum Tag {
     Timestamp,
     Merge,
     Binary,
-    /// Anything else: the text stays as it is.
+    /// Any other tag. The scalar is read as text.
     Foreign,
 }
 
 #[derive(Debug)]
 pub enum Kind {
-    /// `plain`: written without quotes and not as a block, so that it may be a number, a boolean or null.
+    /// A scalar. `plain` is set if it was written without quotes and not as a block, so that it may be a number, a
+    /// boolean or null.
     Scalar {
         text: Box<str>,
         plain: bool,
@@ -58,7 +61,7 @@ struct Node {
     kind: Kind,
 }
 
-/// Why a text is no YAML.
+/// Why a text is not valid YAML, and on which line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("yaml: line {line}: {reason}")]
 pub struct SyntaxError {
@@ -66,7 +69,7 @@ pub struct SyntaxError {
     pub reason: String,
 }
 
-/// The first document of a text. What follows it is not even looked at.
+/// The nodes of the first YAML document of a text. Later documents are not parsed.
 #[derive(Debug)]
 pub struct Tree {
     nodes: Vec<Node>,
@@ -74,11 +77,11 @@ pub struct Tree {
 }
 
 impl Tree {
-    /// Two liberties of Alertmanager's parser are taken here, since the one below is strict: `"a"#comment`, and old
-    /// line breaks at the end of a line.
+    /// Parses the first document of `text`. Like Alertmanager's parser, and unlike the underlying crate, it accepts a
+    /// comment without a space before it (`"a"#comment`), and line breaks of YAML 1.1 at the end of a line.
     ///
     /// # Errors
-    /// The text is no YAML, or larger or deeper than anything sensible.
+    /// The text is not YAML, or exceeds the limits on size or depth.
     pub fn parse(text: &str) -> Result<Tree, SyntaxError> {
         let mut text = without_old_breaks(text);
         for _ in 0..GLUED_COMMENTS_MAX {
@@ -109,8 +112,8 @@ impl Tree {
         Ok(Tree { nodes: builder.nodes, root: builder.root })
     }
 
-    /// Replaces the scalars that are no keys, where `replace` returns a text for them and their line. The new text
-    /// stays one scalar, and is never null.
+    /// Calls `replace` with the text and the line of each scalar that is not a key, and substitutes the text that it
+    /// returns, if any. The new text stays one scalar, and is never read as null.
     pub fn replace_values(&mut self, mut replace: impl FnMut(&str, u32) -> Option<String>) {
         let keys = self.nodes.iter().flat_map(|node| match &node.kind {
             Kind::Map(entries) => entries.as_slice(),
@@ -130,7 +133,7 @@ impl Tree {
         }
     }
 
-    /// `None`: there is no document, or nothing in it.
+    /// Returns the root node, or `None` if the document is missing or empty.
     #[must_use]
     pub fn root(&self) -> Option<NodeId> {
         self.root
@@ -144,14 +147,14 @@ impl Tree {
     #[must_use]
     pub fn kind(&self, id: NodeId) -> &Kind {
         const NOTHING: &Kind = &Kind::List(Vec::new());
-        // Ids are made here only; there is no other tree to mix them up with in practice.
+        // Only the tree creates ids, so the lookup fails only for an id of another tree, which does not occur.
         self.nodes.get(id.0 as usize).map_or(NOTHING, |node| &node.kind)
     }
 }
 
-/// Why a text could not be read as it is.
+/// Why the underlying parser rejected a text.
 enum Refusal {
-    /// The comment that begins at this byte follows something else without a space.
+    /// The comment at byte `at` has no space before it. Inserting one repairs the text.
     GluedComment {
         at: usize,
         error: SyntaxError,
@@ -209,10 +212,10 @@ enum Next {
     Stop,
 }
 
-/// A collection whose end has not come yet.
+/// A list or map whose end has not been parsed yet.
 struct Open {
     id: NodeId,
-    /// Of a map: the key that waits for its value.
+    /// In a map, the key that waits for its value.
     key: Option<NodeId>,
 }
 
@@ -303,7 +306,7 @@ fn tag_of(tag: &granit_parser::Tag) -> Tag {
 mod tests {
     use super::*;
 
-    /// The texts of all scalars.
+    /// Parses `text` and returns the texts of all its scalars.
     fn scalars(text: &str) -> Result<Vec<String>, SyntaxError> {
         let tree = Tree::parse(text)?;
         let texts = tree.nodes.iter().filter_map(|node| match &node.kind {

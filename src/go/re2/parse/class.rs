@@ -1,4 +1,4 @@
-//! Classes in brackets.
+//! Parses character classes in brackets.
 
 use super::Parser;
 use crate::go::re2::{
@@ -25,7 +25,7 @@ const NAMED: [(&str, &[(char, char)]); 14] = [
 ];
 
 impl<'a> Parser<'a> {
-    /// From the opening bracket to the closing one. A `]` right behind the opening is a character.
+    /// Parses a class from its opening bracket to its closing one. A `]` in the first position is a literal.
     pub(super) fn bracket_class(&mut self) -> Result<Class, RegexError> {
         let before = self.rest;
         self.skip(1);
@@ -50,7 +50,8 @@ impl<'a> Parser<'a> {
         Ok(Class { negated, items })
     }
 
-    /// `[:alpha:]`, `[:^alpha:]`. Without the closing `:]` it is characters.
+    /// Parses a POSIX class such as `[:alpha:]` or `[:^alpha:]`. Returns `None` and consumes nothing if there is none,
+    /// or if the closing `:]` is missing.
     fn named_class(&mut self) -> Result<Option<ClassItem>, RegexError> {
         let before = self.rest;
         let Some((name, rest)) = before.strip_prefix("[:").and_then(|after| after.split_once(":]")) else {
@@ -68,7 +69,8 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A character or two with a hyphen between; a hyphen before the closing bracket is a character.
+    /// Parses one character or a range such as `a-z`. A hyphen before the closing bracket is a literal. `class` is the
+    /// text that an error quotes.
     fn range(&mut self, class: &'a str) -> Result<ClassItem, RegexError> {
         let before = self.rest;
         let low = self.class_char(class)?;

@@ -1,4 +1,4 @@
-//! Backslash escapes.
+//! Parses backslash escapes.
 
 use super::Parser;
 use crate::go::re2::{RegexError, ast::ClassItem};
@@ -8,7 +8,8 @@ const SPACE: &[(char, char)] = &[('\t', '\n'), ('\x0c', '\r'), (' ', ' ')];
 const WORD: &[(char, char)] = &[('0', '9'), ('A', 'Z'), ('_', '_'), ('a', 'z')];
 
 impl Parser<'_> {
-    /// `\d` and its like, `\pL`, `\p{Greek}`. Nothing is read if it is another escape.
+    /// Parses an escape that stands for a class, such as `\d`, `\pL` or `\p{Greek}`. For anything else it returns
+    /// `None` and consumes nothing.
     pub(super) fn class_escape(&mut self) -> Result<Option<ClassItem>, RegexError> {
         let (ranges, negated) = match self.rest.as_bytes() {
             [b'\\', b'd', ..] => (DIGIT, false),
@@ -51,7 +52,7 @@ impl Parser<'_> {
             .ok_or_else(|| RegexError::new("invalid character class range", self.read_since(before)))
     }
 
-    /// An escape that stands for one character.
+    /// Parses an escape that stands for one character.
     pub(super) fn char_escape(&mut self) -> Result<char, RegexError> {
         let before = self.rest;
         self.skip(1);
@@ -76,7 +77,7 @@ impl Parser<'_> {
         value.ok_or_else(|| RegexError::new("invalid escape sequence", self.read_since(before)))
     }
 
-    /// Up to two further octal digits.
+    /// Parses an octal escape, which has the digit `first` and up to two more.
     fn octal(&mut self, first: char) -> Option<char> {
         let mut value = first.to_digit(8)?;
         for _ in 0..2 {
@@ -87,7 +88,7 @@ impl Parser<'_> {
         char::from_u32(value)
     }
 
-    /// Two hexadecimal digits, or any number of them in braces.
+    /// Parses what follows `\x`: two hexadecimal digits, or any number of them in braces.
     fn hex(&mut self) -> Option<char> {
         if self.rest.starts_with('{') {
             self.skip(1);
@@ -123,11 +124,12 @@ impl Parser<'_> {
     }
 }
 
-/// Scripts whose full name has four letters, like the ISO codes of scripts, which Go does not know.
+/// The scripts whose full name has four letters. Any other name of that length is an ISO script code, which Go does not
+/// accept.
 const SHORT_SCRIPTS: [&str; 9] = ["ahom", "cham", "kawi", "lisu", "miao", "modi", "newa", "thai", "toto"];
 
-/// Translates a general category or a script for the `regex` crate. The crate accepts more than Go does: other
-/// properties, aliases, and the prefix `is`.
+/// Translates the Unicode category or script `name` for the `regex` crate. Returns `None` if Go would reject the name.
+/// The crate accepts more than Go does: other properties, aliases, and the prefix `is`.
 fn property_item(name: &str, negated: bool) -> Option<ClassItem> {
     if name.is_empty() || !name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | ' ' | '-')) {
         return None;
