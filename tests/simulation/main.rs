@@ -5,6 +5,9 @@
 //! cargo test --profile quick --test simulation -- no_fault --nocapture
 //! ```
 //!
+//! A life is one generated test case. The mirror is a differential test against a model of Alertmanager. The twin is a
+//! comparative test, in which an independent oracle says whether Carillon or the model did worse.
+//!
 //! | variable | meaning |
 //! |---|---|
 //! | `CARILLON_SEEDS` | how many seeds; default: one for each class, of 5 minutes in a debug build |

@@ -1,5 +1,6 @@
 //! A configuration as plain data, and what it means for an alert. The model of Alertmanager runs it, Carillon gets it as
-//! a file, and the twin's judge reads from it who is meant to hear of what. Nothing here comes from the product.
+//! a file, and the judge (oracle) of the twin, the comparative test, reads from it who is meant to hear of what.
+//! Nothing here comes from the product.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -140,7 +140,7 @@ impl Facts {
         }
     }
 
-    /// The period that is firing at `at`.
+    /// Returns the firing of `alert` that is active at `at`, with its number.
     pub fn firing_at(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
         self.alerts[alert].periods.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
     }

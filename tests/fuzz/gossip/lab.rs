@@ -262,7 +262,7 @@ impl Lab {
         reasons.iter().map(|reason| metrics.strangers_total.with_label_values(&[reason]).get()).sum()
     }
 
-    /// Packets rejected for their header or seal.
+    /// The number of packets rejected for their header or their encryption.
     pub fn strangers_total(&self) -> u64 {
         self.nodes.iter().map(|node| self.strangers(&node.metrics)).sum()
     }

@@ -121,7 +121,7 @@ async fn a_cancelled_attempt_withdraws_only_its_own_part() {
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_group_does_not_take_the_others_with_it() {
-    // Nine requests isolate it. Its two plainer forms have its name too.
+    // Nine requests isolate it. Its two plain-text retries have its name too.
     for (code, requests) in [(430_102, 11), (40_035, 11)] {
         let mock = Mock::start(DingTalk).await;
         mock.vendor.answer_with(move |seen| DingTalk.code(if seen.body.contains("G005") { code } else { 0 }, ""));

@@ -1,5 +1,6 @@
-//! A model of Alertmanager, as tests/alertmanager describes it. It is the twin's other program, and plays the old nodes
-//! of a migration. With the switches of `differences` on, it is the specification that the mirror holds Carillon to.
+//! A model of Alertmanager, as tests/alertmanager describes it. The twin (a comparative test) runs it beside Carillon,
+//! and it plays the old nodes of a migration. With the switches of `differences` on, it is the specification that the
+//! mirror (a differential test) holds Carillon to.
 //!
 //! A post is stored in `alerts` and joins its `groups`. At each `flush` of a group, `dedup` decides what is due, and
 //! `retries` sends it. The notification log and the silences are `records`, which `member` shares with the cluster.

@@ -1,5 +1,5 @@
-//! Holds the model against the real program: it replays the lives that `tests/differential/run --record` has played on
-//! Alertmanager, and has to make the same requests.
+//! Holds the model against the real program: it replays the lives (test cases) that `tests/differential/run --record`
+//! has played on Alertmanager, and has to make the same requests.
 
 use std::{io::Read as _, sync::Arc};
 

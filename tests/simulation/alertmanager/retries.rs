@@ -139,7 +139,7 @@ impl Alertmanager {
         })
     }
 
-    /// A firing that is over when its mute ends is no longer owed. `suspended` has the alerts that were last seen muted.
+    /// A firing that is over when its mute ends is no longer due. `suspended` has the alerts that were last seen muted.
     fn forget_muted_ends(&self, flush: &Flush<'_>, index: usize, suspended: &mut BTreeSet<u64>) {
         for (alert, fires) in self.batch(flush.id) {
             let mut state = self.state.lock();

@@ -1,4 +1,5 @@
-//! What an edit costs, found by rehearsing one life under the old file and under the new one.
+//! What an edit costs, found by rehearsing one life (a generated timeline of alerts) under the old file and under the
+//! new one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! Random configurations, edits of them, and lives of alerts.
+//! Random configurations, edits of them, and lives (generated timelines of alerts).
 
 use carillon::{
     alert::Labels,

@@ -1,4 +1,4 @@
-//! The alerts and the freezes of one life.
+//! The alerts and the freezes of one life (generated test case).
 
 use std::ops::Range;
 

@@ -1,4 +1,5 @@
-//! A scripted life in which the first node freezes while its question waits for a slow peer. Another node then sends.
+//! A scripted life (test case) in which the first node freezes while its question waits for a slow peer. Another node
+//! then sends.
 
 use super::{
     figures::{self, Figures},

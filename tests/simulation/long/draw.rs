@@ -1,5 +1,5 @@
-//! The long life of a seed. All quarters draw the same numbers, and so have the same load under new names: what differs
-//! between them is the nodes' age.
+//! Generates the long life (a soak test case) of a seed. All quarters draw the same numbers, and so have the same load
+//! under new names: what differs between them is the nodes' age.
 //!
 //! Pods and jobs come and go. Other alerts return, outlast a retention, or fire throughout: silenced, inhibited, or
 //! with a `repeat_interval` of a year. Reloads remove a route while its alerts fire. The three nodes restart, and are

@@ -1,4 +1,4 @@
-//! A long life as plain data. Its time is counted in rounds, each of one `group_interval`.
+//! A long life (soak test case) as plain data. Its time is counted in rounds, each of one `group_interval`.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -140,7 +140,7 @@ impl Life {
         if which != Routes::Lasting {
             let name = format!("project-{project:02}");
             let mut own = route(&name, Some(named("Always")), YEAR);
-            // It gives the route a key of its own, by which the model remembers what a receiver was told.
+            // It gives the route a key of its own, by which the model remembers what a receiver was notified of.
             own.matchers.push(Matcher("exempt".to_owned(), "!=".to_owned(), name));
             routes.push(own);
         }

@@ -1,4 +1,5 @@
-//! Holds the messages of a long life against the specification's, by the mirror's comparison.
+//! Compares the messages of a long life (soak test case) with the specification's, in the same way as the mirror (the
+//! differential test).
 
 use std::collections::BTreeSet;
 

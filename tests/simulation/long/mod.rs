@@ -1,5 +1,6 @@
-//! The long life (docs/developing/testing.md): three nodes, and one without peers, outlive their retention many times.
-//! Their messages equal those of the specification, nothing grows, and at rest their digests agree.
+//! The long life, a soak test in virtual time (docs/developing/testing.md): three nodes, and one without peers, outlive
+//! their retention many times. Their messages equal those of the specification, nothing grows, and at rest their
+//! digests agree.
 //!
 //! The class `long` shortens the retention and the maintenance interval, and probes rarely. `long-days` has no flag but
 //! `--cluster.peer`. In both, the model's log never expires.

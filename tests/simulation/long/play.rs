@@ -1,5 +1,5 @@
-//! Plays a long life. Each kind of step has its moment in a round, apart from the flushes as in the mirror: alerts
-//! change at its start, so that all groups are flushed `group_wait` later.
+//! Plays a long life (soak test case). Each kind of step has its moment in a round, apart from the flushes as in the
+//! mirror (the differential test): alerts change at its start, so that all groups are flushed `group_wait` later.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The machines of a long life, and what senders and operators do to them.
+//! The machines of a long life (soak test case), and what senders and operators do to them.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,5 @@
-//! Judges the lives in which no single model says what is right: all nodes were down, or an end may be held.
+//! Judges the lives (generated test cases) in which no single model says what is right: all nodes were down, or an end
+//! may be held.
 //!
 //! The steady model never goes down, and the restarted one goes down with the nodes. Carillon has to lie between them
 //! (docs/developing/testing.md). It says in time what both say, says nothing that neither would say, and leaves each

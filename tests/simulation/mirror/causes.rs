@@ -1,5 +1,5 @@
 //! Recognises the differences whose causes are known and stay (tests/simulation/known/README.md). Each needs its cause
-//! in the life, and its effect in the messages.
+//! in the life (generated test case), and its effect in the messages.
 
 use super::{
     between::{Judge, Statement, statements},

@@ -1,5 +1,5 @@
-//! Draws random lives from a seed. Each kind begins as the calm life of that seed, and adds its faults with random
-//! numbers of its own. A step that makes no sense at its place is left out.
+//! Draws random lives (test cases) from a seed. Each kind begins as the calm life of that seed, and adds its faults
+//! with random numbers of its own. A step that makes no sense at its place is left out.
 //!
 //! A life has up to five alerts in two groups. Prometheus or a script posts them, to all nodes or through a load
 //! balancer. `life` has the settings and the steps.

@@ -1,5 +1,5 @@
-//! A life is one test case of the mirror: the settings of a small site, and the steps that happen to it. The steps have
-//! an order, but get their times only when the life is played.
+//! A life is one test case of the mirror (the differential test): the settings of a small site, and the steps that
+//! happen to it. The steps have an order, but get their times only when the life is played.
 
 use std::collections::BTreeSet;
 

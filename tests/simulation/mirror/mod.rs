@@ -1,6 +1,7 @@
-//! The specification (docs/developing/testing.md). In the classes `mirror` and `mirror-short` some node stays up, and the
-//! messages equal those of one model of Alertmanager with all its switches on. In `mirror-down` all nodes go down, and the
-//! messages lie between those of that model and those of one that restarts.
+//! The mirror, a differential test of Carillon against its specification (docs/developing/testing.md). In the classes
+//! `mirror` and `mirror-short` some node stays up, and the messages equal those of one model of Alertmanager with all
+//! its switches on. In `mirror-down` all nodes go down, and the messages lie between those of that model and those of
+//! one that restarts.
 
 mod between;
 pub mod calls;
@@ -138,7 +139,7 @@ fn some_random_lives_and_the_shortest_equal_the_specification() {
     run_short(2, 0);
 }
 
-/// In each, an ended alert stayed in its group too long, a firing stayed owed too long, or a repeat came late.
+/// In each, an ended alert stayed in its group too long, a firing stayed due for too long, or a repeat came late.
 #[test]
 fn lives_that_once_differed_equal_the_specification() {
     let lives = [10133, 10644, 20189, 20592, 20769, 21405, 21565, 31011].map(Life::calm);

@@ -1,5 +1,6 @@
-//! Plays a life. Its steps have no times, and one that met a flush could fall on either side of it. So the models lead:
-//! they give each step a time that is apart from their flushes. Carillon follows with the same times.
+//! Plays a life (generated test case). Its steps have no times, and one that met a flush could fall on either side of
+//! it. So the models lead: they give each step a time that is apart from their flushes. Carillon follows with the same
+//! times.
 
 use std::{collections::BTreeMap, ops::RangeBounds};
 

@@ -1,7 +1,7 @@
 //! What the manual promises to an integration that is slow or hangs. Its messages cannot equal the model's, because
 //! Carillon cuts a request off at other moments than Alertmanager does. So less is asked of it: it gets no muted alert
 //! and no untrue "resolved", and has the true state when it is back. A working integration beside it must equal the
-//! model. No node fails in such a life once an integration is slow.
+//! model. No node fails in a life (generated test case) once an integration is slow.
 
 use super::{
     life::{ALERTS, Life, Setting, Step},
@@ -57,7 +57,7 @@ pub fn without_leftover_ends(life: &Life, model: &Course, messages: &[Delivery])
     kept
 }
 
-/// Whether this is an old end, of a firing that the `earlier` messages have not told of.
+/// Whether this is an old end, of a firing that the `earlier` messages did not include.
 fn is_leftover(model: &Course, earlier: &[&Delivery], said: Said, sent: Ms) -> bool {
     let last = earlier.iter().rev().flat_map(|one| &one.alerts).find(|other| other.alert == said.alert);
     let is_known = last.is_some_and(|last| last.fires || *last == said);
@@ -74,7 +74,8 @@ fn was_flushed_as_over(model: &Course, alert: usize, sent: Ms) -> bool {
     since_end.any(|(at, views)| views[alert].is_flushed && at + BEAT <= sent)
 }
 
-/// A message has the content of the moment at which its request began, and the firings that are still owed.
+/// A message has the content of the moment at which its request began, and the firings that are still due and
+/// undelivered.
 fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
     let views = |from: Ms| model.views_of(said.alert.0, from..=sent + BEAT);
 

@@ -1,4 +1,5 @@
-//! One program with its senders, operator and receivers. It takes the steps of a life, and lets time pass.
+//! One program with its senders, operator and receivers. It takes the steps of a life (generated test case), and lets
+//! time pass.
 
 use std::{sync::Arc, time::Duration};
 

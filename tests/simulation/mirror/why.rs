@@ -1,5 +1,5 @@
-//! What Why says about the lives of the mirror is what the receivers got, and each reason is the one that the steps of
-//! the life and the model's flushes give.
+//! What Why says about the lives (generated test cases) of the mirror (the differential test) is what the receivers
+//! got, and each reason is the one that the steps of the life and the model's flushes give.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -233,7 +233,7 @@ impl Truth<'_> {
             }
         }
 
-        // Silence is no answer either: a firing that was flushed and is over has a fate for each integration.
+        // Silence is no answer either: a firing that was flushed and is over has an outcome for each integration.
         let is_over =
             |flush: &Ms| self.model.views.range(flush + BEAT..).any(|(_, all)| all[self.alert].fires != Some(true));
         for flush in self.flushes(&(0..self.end)).into_iter().filter(is_over) {

@@ -71,7 +71,7 @@ fn is_held_by_all(scenario: &Scenario, silence: &Silence, held: &[Vec<Arc<Silenc
     held.iter().all(|node| node.iter().any(|other| other.id == silence.id && end(other) == end(silence)))
 }
 
-/// The earliest and the latest end of a silence that is extended during `periods`.
+/// The earliest and the latest end of a silence that is extended during `firings`.
 fn end_bounds(scenario: &Scenario, periods: &[Period], starts: Ms, planned: Ms) -> EndBounds {
     let mut earliest = planned;
     let mut latest = planned;

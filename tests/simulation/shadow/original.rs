@@ -1,4 +1,5 @@
-//! Plays a life on one or several models of Alertmanager. A shadow does not change it, so it is played first, and recorded.
+//! Plays a life (generated test case) on one or several models of Alertmanager. A shadow does not change it, so it is
+//! played first, and recorded.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -1,5 +1,6 @@
-//! `carillonctl test` runs one node, and posts each alert once. For random configurations and lives, that must give the
-//! notifications of three nodes that a Prometheus posts to. `CARILLON_SEEDS` and `CARILLON_SEED` choose the lives.
+//! `carillonctl test` runs one node, and posts each alert once. For random configurations and lives (timelines of
+//! alerts), that must give the notifications of three nodes that a Prometheus posts to. `CARILLON_SEEDS` and
+//! `CARILLON_SEED` choose the lives.
 
 use std::{ops::ControlFlow, path::Path};
 

@@ -1,4 +1,4 @@
-//! What the people of one run were told, held against the truth. It does not know which program ran.
+//! What the people of one run were notified of, compared with the truth. It does not know which program ran.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Runs one life on Carillon and on the model of Alertmanager, and says where Carillon is worse.
+//! Runs one life (generated test case) on Carillon and on the model of Alertmanager, and says where Carillon is worse.
 //!
 //! One run of the model may have been lucky. So a finding stands only if it outlasts further runs of the model.
 

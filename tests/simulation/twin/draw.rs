@@ -1,4 +1,5 @@
-//! Draws a life from a seed. Each ingredient has its own dice; a few that seldom meet are also drawn together.
+//! Draws a life (test case) from a seed. Each ingredient has its own dice; a few that seldom meet are also drawn
+//! together.
 //!
 //! | ingredient | drawn from |
 //! |---|---|

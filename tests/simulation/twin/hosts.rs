@@ -1,4 +1,4 @@
-//! The machines of a life, and the program that runs on each.
+//! The machines of a life (generated test case), and the program that runs on each.
 
 use std::{net::SocketAddr, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! Shrunk lives in which the twin has found Carillon worse. `CARILLON_KEEP=FILE` writes them. Each must fail until it
-//! is marked with `is_mended`, and never after.
+//! Shrunk lives (minimised test cases) in which the twin (the comparative test) has found Carillon worse.
+//! `CARILLON_KEEP=FILE` writes them. Each must fail until it is marked with `is_mended`, and never after.
 
 use std::io::Write as _;
 

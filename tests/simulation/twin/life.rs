@@ -1,4 +1,4 @@
-//! A life as plain data: it can be written down, cut, and played again on either program.
+//! A life (generated test case) as plain data: it can be written down, cut, and played again on either program.
 
 use serde::{Deserialize, Serialize};
 

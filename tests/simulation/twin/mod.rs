@@ -1,5 +1,5 @@
-//! The class `twin`: a seed makes one life, which runs on Carillon and on the model of Alertmanager. A judge that knows
-//! neither says where Carillon is worse (docs/developing/testing.md).
+//! The class `twin`, a comparative test: a seed makes one life (test case), which runs on Carillon and on the model of
+//! Alertmanager. A judge that knows neither says where Carillon is worse (docs/developing/testing.md).
 //!
 //! | part | job |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! Plays a life on one program, in virtual time.
+//! Plays a life (generated test case) on one program, in virtual time.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! Cuts a life down for as long as it still shows the same harm.
+//! Cuts a life (generated test case) down for as long as it still shows the same harm.
 
 use super::life::{Advertised, Disk, Ends, Life, MINUTE, NEVER, Resolves, Sender, Starts, Target, What};
 use crate::{routing::Webhook, scenario::SECOND};

@@ -1,4 +1,4 @@
-//! A life and its outcome, in words.
+//! A life (generated test case) and its outcome, in words.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! What was true in a life: which alerts fired, who was meant to hear of them, and when they were muted.
+//! What was true in a life (generated test case): which alerts fired, who was meant to hear of them, and when they were
+//! muted.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
 //! Recognises why Carillon has missed a call on purpose, or why Alertmanager has called by accident
-//! (tests/simulation/known/README.md). Each cause needs its evidence in the life, and has a bounded effect.
+//! (tests/simulation/known/README.md). Each cause needs its evidence in the life (generated test case), and has a
+//! bounded effect.
 
 use std::ops::RangeInclusive;
 

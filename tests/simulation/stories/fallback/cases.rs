@@ -1,4 +1,4 @@
-//! Scripted lives of the fallback.
+//! Scripted lives (test cases) of the fallback.
 
 use std::{sync::Arc, time::Duration};
 

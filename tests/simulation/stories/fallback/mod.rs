@@ -1,6 +1,6 @@
 //! The fallback for a receiver that fails. A seed draws alerts, an outage of the pager, a mute and a fault of a node,
-//! and the judge sees only what the receivers saw. `cases` has what random lives hardly meet, `shipped` the files that
-//! the manual gives, and `recorded` the alarms of an earlier release.
+//! and the judge sees only what the receivers saw. `cases` has what random lives (test cases) hardly meet, `shipped`
+//! the files that the manual gives, and `recorded` the alarms of an earlier release.
 
 mod cases;
 mod judge;

@@ -47,8 +47,8 @@ impl Judge<'_> {
         Some(Finding { trade, ..Finding::of(Harm::Late, case, at) })
     }
 
-    /// A destination that was not told of the end of an earlier firing still has the alert as firing. That is enough
-    /// if no flush had to see a gap since.
+    /// A destination that was not notified of the end of an earlier firing still has the alert as firing. That is
+    /// enough if no flush had to see a gap since.
     fn is_covered_by_earlier_firing(&self, case: &Case, deadline: Ms) -> bool {
         let mut earlier = (0..case.firing).rev().map(|firing| case.with_firing(firing));
         let Some(told) = earlier.find(|earlier| self.account.told.contains_key(earlier)) else { return false };
