@@ -1,8 +1,8 @@
-//! The integrations. Each is one file (e-mail and SNS a folder) with its [`Settings`] as they are read from YAML and
+//! The integrations. Each is one file (e-mail and SNS are folders) with its [`Settings`], which are read from YAML, and
 //! its [`Notifier`]. docs/developing/adding-an-integration.md says how to add one.
 //!
-//! An integration makes one attempt to send; retries, time limits and the notification log belong to the pipeline.
-//! What integrations share is in [`common`].
+//! An integration makes one attempt to send. Retries, timeouts and the notification log belong to the pipeline.
+//! [`common`] has the code that the integrations share.
 
 pub mod common;
 mod notification;
@@ -62,26 +62,28 @@ registry::integrations! {
     googlechat::GoogleChatConfig,
 }
 
-/// Whether the service of this integration merges the copies of a message by a key, so that people are called once.
+/// Whether the service behind the integration `kind` deduplicates messages by a key, so that a duplicate pages nobody a
+/// second time.
 #[must_use]
 pub fn merges_copies(kind: &str) -> bool {
     matches!(kind, "pagerduty" | "opsgenie" | "victorops" | "incidentio")
 }
 
-/// What integrations are built with: the same for all of one configuration.
+/// The dependencies from which integrations are built. All integrations of one configuration share them.
 #[derive(Clone)]
 pub struct BuildContext {
     pub templates: Arc<Templates>,
-    /// For [`crate::net::http_client::Client::new`].
+    /// The options from which each integration creates its [`crate::net::http_client::Client`].
     pub http: ClientOptions,
     pub clock: Clock,
     pub random: Random,
-    /// Shared with earlier configurations and with receiver tests.
+    /// The rate limiters of the chat integrations. They are shared with earlier configurations and with receiver tests.
     pub pacers: Pacers,
 }
 
 impl BuildContext {
-    /// `version` is the one in `User-Agent: Alertmanager/<version>`. The proxy environment is read here.
+    /// Creates the context, and reads the proxy environment variables. `version` is sent in
+    /// `User-Agent: Alertmanager/<version>`.
     #[must_use]
     pub fn new(templates: Arc<Templates>, version: &str, clock: Clock, random: Random, metrics: &Metrics) -> Self {
         BuildContext {
@@ -94,7 +96,7 @@ impl BuildContext {
     }
 }
 
-/// What all HTTP clients of the program share; see [`BuildContext::new`].
+/// Returns the options that all HTTP clients of the program share. Reads the proxy environment variables.
 #[must_use]
 pub fn client_options(version: &str, clock: &Clock, random: &Random, metrics: &Metrics) -> ClientOptions {
     let dials = DialMetrics {
@@ -114,20 +116,20 @@ pub fn client_options(version: &str, clock: &Clock, random: &Random, metrics: &M
     }
 }
 
-/// Why an integration cannot be built. A reload fails with it.
+/// The reason why an integration cannot be built. It makes a reload fail.
 #[derive(Debug, thiserror::Error)]
 pub enum BuildError {
     #[error(transparent)]
     Http(#[from] HttpConfigError),
-    /// Settings that can only be judged when the integration is built.
+    /// An invalid setting that can be detected only when the integration is built.
     #[error("{0}")]
     Settings(String),
 }
 
-/// Makes one integration ready to deliver.
+/// Builds the notifier for `config`.
 ///
 /// # Errors
-/// Certificates, keys or proxies that cannot be used.
+/// A configured certificate, key or proxy cannot be used.
 pub fn build(config: &IntegrationConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
     Ok(plainer::around(config.settings.build(context)?, config.kind))
 }

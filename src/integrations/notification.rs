@@ -1,4 +1,4 @@
-//! What the pipeline hands to an integration, and what comes back.
+//! The notification that the pipeline passes to an integration, and the results that the integration returns.
 
 use std::{
     future::Future,
@@ -21,7 +21,8 @@ use crate::{
     template::{Data, DataSource, Rank},
 };
 
-/// Receiver data of a log entry: text, integer or float by key (`receiver_data`).
+/// The values that an integration stores in a group's notification log entry (`receiver_data`), such as the id of a
+/// chat thread.
 pub type ReceiverData = std::collections::BTreeMap<String, ReceiverValue>;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -31,7 +32,7 @@ pub enum ReceiverValue {
     Double(f64),
 }
 
-/// Why this notification is due: `notification_reason` in payloads (tests/alertmanager/receivers.md).
+/// The reason why a notification is sent. Payloads have it as `notification_reason` (tests/alertmanager/receivers.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     FirstNotification,
@@ -44,7 +45,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Whether the message has a firing that the receiver lacks.
+    /// Whether the notification has a firing alert that is new to the receiver.
     #[must_use]
     pub fn is_page(self) -> bool {
         matches!(self, Reason::FirstNotification | Reason::NewAlertsAdded)
@@ -64,47 +65,48 @@ impl Reason {
     }
 }
 
-/// One notification for one integration, complete: nothing is looked up while it is sent.
+/// One notification for one integration. It is self-contained, so no alert state is looked up while it is sent.
 #[derive(Clone, Debug)]
 pub struct Notification {
     /// The group key text, e.g. `{}/{team="a"}:{alertname="x"}`.
     pub group_key: Arc<str>,
-    /// Receiver name as configured (templates show it regex-quoted).
+    /// The receiver's name as configured. Templates see it regex-quoted.
     pub receiver: Arc<str>,
     pub group_labels: Labels,
     pub route_labels: Labels,
-    /// Already without resolved ones where `send_resolved` is off; sorted by job, instance, label order.
-    /// Firing alerts have `ends_at: None`.
+    /// The alerts, sorted by job, instance and then all labels. Firing alerts have `ends_at: None`. If `send_resolved`
+    /// is off, the resolved alerts have already been removed.
     pub alerts: Vec<Alert>,
-    /// The fingerprints of the first alerts, where already known: computing one costs half as much as writing the
-    /// alert.
+    /// The cached fingerprints of `alerts`, by index. The list may be shorter than `alerts`. They are cached because
+    /// computing a fingerprint costs half as much as serialising the alert.
     pub fingerprints: Vec<Fingerprint>,
-    /// For each of the first alerts, whether this integration's last notification had it as firing. All other firing
-    /// alerts are new.
+    /// For each of `alerts`, by index, whether this integration's previous notification listed it as firing. A firing
+    /// alert whose entry is `false` or missing is new.
     pub known: Vec<bool>,
-    /// `max_alerts` has taken a firing alert out of `alerts`.
+    /// Whether `max_alerts` has removed a firing alert from `alerts`.
     pub has_unlisted_firing: bool,
     pub reason: Reason,
-    /// The moment against which "resolved" is judged.
+    /// The time at which the alerts' status is evaluated: an alert that has ended by then is resolved.
     pub now: Time,
     /// `--web.external-url` without a trailing slash.
     pub external_url: Arc<str>,
-    /// What this integration kept about the group after its last notification (Slack `threadTs` and the like).
+    /// The data that this integration stored for the group after its previous notification, such as Slack's `threadTs`.
     pub receiver_data: ReceiverData,
-    /// How many notifications of the group this integration has delivered before.
+    /// The number of notifications that this integration has delivered for the group so far.
     pub log_count: u64,
-    /// When the last of them was.
+    /// The time of the group's previous notification, or `None` if this is the first.
     pub logged_at: Option<Time>,
+    /// Whether to send the configured texts or a plainer substitute for them.
     pub form: Form,
-    /// An earlier attempt of this flush was refused in all forms.
+    /// Whether the service refused an earlier attempt of this flush in every [`Form`].
     pub has_tried_forms: bool,
-    /// The group is still open, but no alert of its last message fires any more. This one must not hide in that
-    /// message or its thread.
+    /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
+    /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// A mail server has deferred an address in an earlier attempt of this node.
+    /// Whether a mail server has deferred a recipient in an earlier attempt of this node.
     pub was_deferred: bool,
-    /// An address has been deferred for long, or the retries of a firing end soon. Reaching some recipients is better
-    /// than another retry then.
+    /// Whether a mail must go out now, without its deferred recipients. This is set when a recipient has been deferred
+    /// for long, or when the retries end soon. Reaching some recipients is then better than another retry.
     pub cannot_wait: bool,
     /// `--alerts.max-memory`, which bounds the size of a mail.
     pub memory_budget: usize,
@@ -112,29 +114,31 @@ pub struct Notification {
     pub faults: Faults,
 }
 
-/// How much of the configured texts a message has.
+/// The variant of a message's texts. If a service refuses the content of a message, the next plainer form is tried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Form {
+    /// The texts from the configured templates.
     #[default]
     Configured,
-    /// Without markup or links: a line for each alert.
+    /// One line for each alert, without markup or links.
     Plain,
     /// One line that names the group.
     Subject,
 }
 
-/// How a delivery was worse than configured: label `reason` of `alertmanager_notifications_degraded_total`.
+/// A way in which a delivered message fell short of its configuration. It is the label `reason` of
+/// `alertmanager_notifications_degraded_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Degradation {
     /// A mail server has rejected some of the recipients.
     Recipient,
-    /// A fallback text has replaced a template that fails.
+    /// A template failed or gave an invalid value, so its field was replaced or left out.
     Template,
-    /// The service has taken only a plainer [`Form`].
+    /// The service refused the configured text, but accepted a plainer [`Form`].
     Plainer,
-    /// A mail was too large, and names fewer alerts.
+    /// A mail was too large, and was shortened to fewer alerts.
     Shortened,
-    /// The service has the incident in the right state, but did not take a change of its text.
+    /// The incident was opened or closed as required, but the service did not accept the update of its text.
     Update,
 }
 
@@ -153,7 +157,7 @@ impl Degradation {
     }
 }
 
-/// Why the message was not sent as configured, and which alerts it lacks. Clones share all of it.
+/// Collects, during an attempt, how the message was degraded and which alerts were cut from it. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Faults(Arc<Noted>);
 
@@ -161,23 +165,23 @@ pub struct Faults(Arc<Noted>);
 struct Noted {
     faults: Mutex<Vec<(Degradation, String)>>,
     cut: Mutex<Cut>,
-    /// The cut is that of one text, and not of the alerts that all templates see.
+    /// Whether `cut` applies to one field only, while the templates of the other fields saw all alerts.
     is_cut_of_text: AtomicBool,
-    /// A user's template may name any alert.
+    /// Whether a user-defined template has read the alerts, and so may have listed any of them.
     has_own_list: AtomicBool,
 }
 
-/// What a limit has kept out of a message.
+/// Describes which alerts a size limit has removed from a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cut {
-    /// These are certain to be missing.
+    /// The alerts that are certainly missing from the message.
     pub alerts: Vec<Fingerprint>,
-    /// A text was cut at a place that does not tell which alerts it still names.
+    /// Whether a text was truncated in such a way that it is unknown which alerts it still lists.
     pub is_shortened: bool,
 }
 
 impl Faults {
-    /// Records a fault; returns whether it is new.
+    /// Records a degradation with its description. Returns `false` if it was already recorded.
     pub fn note(&self, kind: Degradation, text: String) -> bool {
         let fault = (kind, text);
         let mut faults = self.0.faults.lock();
@@ -193,17 +197,19 @@ impl Faults {
         self.0.faults.lock().iter().any(|(known, _)| *known == kind)
     }
 
-    /// Records the alerts that a limit keeps out of the message. The last call counts. That is no [`Degradation`].
+    /// Records the `alerts` that a limit has removed from the message, replacing those of an earlier call. Such a cut
+    /// does not count as a [`Degradation`].
     pub fn note_cut<'a>(&self, alerts: impl Iterator<Item = (Fingerprint, &'a Alert)>) {
         self.0.cut.lock().alerts = alerts.map(|(fingerprint, _)| fingerprint).collect();
     }
 
-    /// Records that a user's template has had the alerts, so that it may name those which another text lacks.
+    /// Records that a user-defined template has read the alerts. It may list alerts that were cut from another field.
     pub fn note_own_list(&self) {
         self.0.has_own_list.store(true, Ordering::Relaxed);
     }
 
-    /// Returns what was cut, with the alerts sorted, and forgets it.
+    /// Returns the recorded cut, with its alerts sorted, and resets it. If another field may list the alerts that were
+    /// cut from one field, the result only says that the message is shortened.
     #[must_use]
     pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
@@ -217,7 +223,7 @@ impl Faults {
         cut
     }
 
-    /// All faults in one text; `None`: there is none.
+    /// Returns the descriptions of all degradations, joined by semicolons, or `None` if there are none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
         let faults = self.0.faults.lock();
@@ -230,8 +236,8 @@ impl Faults {
     }
 }
 
-/// Set when the receiver has the whole message but has not confirmed it yet; abandoning the attempt then causes a
-/// duplicate. Clones share the flag.
+/// A flag that is set when the whole message has been written to the receiver, and only the confirmation is
+/// outstanding. Cancelling the attempt after that causes a duplicate. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub struct HandedOver(Arc<AtomicBool>);
 
@@ -247,7 +253,7 @@ impl HandedOver {
 }
 
 impl Notification {
-    /// The alerts with their fingerprints.
+    /// Returns the alerts with their fingerprints, computing those that are not cached.
     pub fn fingerprinted(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
         self.alerts.iter().enumerate().map(|(place, alert)| {
             let known = self.fingerprints.get(place).copied();
@@ -264,20 +270,20 @@ impl Notification {
         Rank::of(!alert.resolved_at(self.now), self.is_known(place))
     }
 
-    /// The alerts with their places, in the order of [`Rank`].
+    /// Returns the alerts with their indices, in the order of [`Rank`]: new, still firing, resolved.
     pub fn ranked(&self) -> impl Iterator<Item = (usize, &Alert)> {
         Rank::ALL.into_iter().flat_map(move |rank| {
             self.alerts.iter().enumerate().filter(move |(place, alert)| self.rank(*place, alert) == rank)
         })
     }
 
-    /// Whether the alerts are in the order of [`Rank`].
+    /// Whether the alerts are already in the order of [`Rank`]: new, still firing, resolved.
     #[must_use]
     pub fn has_new_first(&self) -> bool {
         self.alerts.iter().enumerate().is_sorted_by_key(|(place, alert)| self.rank(place, alert))
     }
 
-    /// A copy in the order of [`Rank`], for a text that has to be cut.
+    /// Returns a copy with the alerts in the order of [`Rank`], so that truncating a text keeps the new alerts.
     #[must_use]
     pub fn with_new_first(&self) -> Self {
         Notification {
@@ -288,7 +294,7 @@ impl Notification {
         }
     }
 
-    /// Records that the message has only the first `count` alerts of [`Self::ranked`].
+    /// Records that a field of the message lists only the first `count` alerts of [`Self::ranked`].
     pub fn note_listed(&self, count: usize) {
         self.faults.0.is_cut_of_text.store(true, Ordering::Relaxed);
         self.faults.note_cut(self.ranked().skip(count).map(|(place, alert)| {
@@ -297,17 +303,19 @@ impl Notification {
         }));
     }
 
-    /// Records [`Cut::is_shortened`]. A message about one alert is about that alert, however short it is.
+    /// Records that a text was truncated ([`Cut::is_shortened`]). A message with a single alert is exempt, because it
+    /// still reports that alert.
     pub fn note_shortened(&self) {
         self.faults.0.cut.lock().is_shortened = self.alerts.len() > 1;
     }
 
-    /// For services that drop a message whose id they know: the same for all attempts on all nodes, and for nothing
-    /// else. `origin` tells the integration from others with the same destination.
+    /// Returns an idempotency key for services that drop a message whose id they have seen. The key is the same for all
+    /// attempts on all nodes, and differs between notifications. `origin` distinguishes this integration from others
+    /// with the same destination.
     ///
-    /// The count of the log tells a repeat from a retry, but begins again after a start with an empty directory. So the
-    /// time of the last notification is added, or for the first one the second in which the alerts were accepted. Nodes
-    /// may disagree about that second, which at worst costs a duplicate.
+    /// `log_count` distinguishes a repeat from a retry, but starts over when a node starts with an empty data
+    /// directory. So the key also includes the time of the previous notification or, for the first one, the second in
+    /// which the alerts were accepted. Nodes may disagree about that second, which at worst causes a duplicate.
     #[must_use]
     pub fn id(&self, origin: &str) -> String {
         let accepted = || self.alerts.iter().map(|alert| alert.accepted_at.timestamp()).min();
@@ -320,19 +328,19 @@ impl Notification {
         key_hash(&key)
     }
 
-    /// Whether anything fires.
+    /// Whether any alert is firing, including one that `max_alerts` has removed.
     #[must_use]
     pub fn is_firing(&self) -> bool {
         self.has_unlisted_firing || self.alerts.iter().any(|a| !a.resolved_at(self.now))
     }
 
-    /// `firing` if anything fires, else `resolved`.
+    /// Returns `firing` if any alert is firing, and `resolved` otherwise.
     #[must_use]
     pub fn status(&self) -> &'static str {
         if self.is_firing() { "firing" } else { "resolved" }
     }
 
-    /// What its templates see.
+    /// Returns the data with which this notification's templates are rendered.
     #[must_use]
     pub fn template_data(&self) -> Data {
         Data::new(&DataSource {
@@ -352,11 +360,11 @@ impl Notification {
 /// The result of a successful attempt.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
-    /// Replaces the group's receiver data for this integration when given.
+    /// The receiver data to store for the group and this integration. `None` keeps the stored data.
     pub receiver_data: Option<ReceiverData>,
 }
 
-/// Label `reason` of `alertmanager_notifications_failed_total`.
+/// The class of a failure. It is the label `reason` of `alertmanager_notifications_failed_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureReason {
     Other,
@@ -392,7 +400,7 @@ impl FailureReason {
         }
     }
 
-    /// By HTTP status, as since 0.34.
+    /// Returns the failure reason for an HTTP `status`, as Alertmanager does since 0.34.
     #[must_use]
     pub fn from_status(status: u16) -> Self {
         match status {
@@ -405,24 +413,24 @@ impl FailureReason {
     }
 }
 
-/// How far a failed attempt got: decides who may try next (docs/developing/notifying.md).
+/// How far a failed attempt got. This decides which node may try next (docs/developing/notifying.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// Nothing of the message left this node: template error, connect, DNS or TLS failure.
+    /// No part of the message left this node, as after a template error or a failure of DNS, connect or TLS.
     NotSent,
     /// A mail server rejected the password. Many further attempts could lock the account.
     LoginRefused,
-    /// A mail server deferred one of several addresses.
+    /// A mail server deferred one of several recipients with a 4xx reply.
     Deferred,
-    /// The same, and the server says that this will pass: it greylists, limits the rate, or has a temporary fault.
+    /// Like `Deferred`, but the reply says that the cause is transient: greylisting, a rate limit or a temporary fault.
     Throttled,
     /// The receiver rejected the message.
     Refused,
-    /// The message may have been taken: time-out or broken connection after it was written.
+    /// The receiver may have accepted the message: the connection timed out or broke after the message was written.
     Ambiguous,
 }
 
-/// A failed attempt. `message` carries no secret and is what operators read.
+/// The error of a failed attempt. `message` is shown to operators, and contains no secret.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct NotifyError {
@@ -431,20 +439,21 @@ pub struct NotifyError {
     pub retry: bool,
     pub reason: FailureReason,
     pub progress: Progress,
-    /// `Retry-After` of the answer, where the vendor sends it.
+    /// The wait that the service asks for before the next attempt, as by `Retry-After`. `None` if it asks for none.
     pub retry_after: Option<Duration>,
-    /// Counts as a failed notification although it is retried. Alertmanager gives up here, and alerts on that metric
-    /// have to fire as they do with Alertmanager.
+    /// Whether the metrics count this error as a failed notification although it is retried. Alertmanager gives up
+    /// after such an error, and alerts on that metric have to fire as they do with Alertmanager.
     pub counts_at_once: bool,
-    /// The receiver may have refused the text, so that a plainer [`Form`] could get through.
+    /// Whether the message's content may have caused the refusal, so that a plainer [`Form`] could get through.
     pub may_be_content: bool,
-    /// A template failed, and the message cannot do without its text.
+    /// Whether the cause is a failed template in a field that the message cannot be sent without.
     pub is_of_template: bool,
 }
 
 impl NotifyError {
-    /// For a request that did not carry the message's text, or that followed one whose text was accepted. A plainer
-    /// form would not help, and could overwrite that text.
+    /// Clears `may_be_content`, so that no plainer [`Form`] is tried. Use it if the failed request did not carry the
+    /// message's text, or if an earlier request has delivered that text. A plainer form would not help then, and could
+    /// overwrite the delivered text.
     #[must_use]
     pub fn not_of_text(self) -> Self {
         NotifyError { may_be_content: false, ..self }
@@ -453,28 +462,30 @@ impl NotifyError {
 
 pub type NotifyFuture<'a> = Pin<Box<dyn Future<Output = Result<Receipt, NotifyError>> + Send + 'a>>;
 
-/// One configured integration: makes one attempt to deliver one notification.
+/// One configured integration. Each call of `notify` makes one attempt to deliver one notification.
 ///
-/// The pipeline bounds each attempt in time, retries and logs; an implementation does neither. Its own
-/// configured `timeout` it applies itself. Dropping the future abandons the attempt.
+/// The pipeline limits the time of each attempt, retries and logs, so an implementation does none of these. It applies
+/// only its own configured `timeout`. Dropping the future cancels the attempt.
 pub trait Notifier: Send + Sync {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a>;
 
-    /// Whether its messages are for people, and follow [`Notification::form`].
+    /// Whether the integration writes texts for people and honours [`Notification::form`], so that a refused message
+    /// can be resent in a plainer form.
     fn has_forms(&self) -> bool {
         true
     }
 
-    /// Whether it limits its own rate. The pipeline then calls [`Notifier::admit`] before each attempt.
+    /// Whether the integration limits its own request rate. The pipeline then calls [`Notifier::admit`] before each
+    /// attempt.
     fn is_paced(&self) -> bool {
         false
     }
 
-    /// Reserves room for the notification in the next message. `nodes` nodes share the receiver's rate limit.
-    /// First attempts go before retries.
+    /// Asks the integration's rate limiter to admit the notification to the next message. `nodes` is the number of
+    /// nodes that share the receiver's rate limit. First attempts have priority over retries.
     ///
     /// # Errors
-    /// There is no room now. The instant is when to ask again.
+    /// The notification cannot be admitted now. The error is the time at which to ask again.
     fn admit<'a>(
         &'a self,
         _notification: &'a Notification,

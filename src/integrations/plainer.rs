@@ -1,7 +1,7 @@
-//! Sends a notification in plainer forms while the service refuses its content.
+//! Resends a notification as plain text, and then as a single line, if the service refuses its content.
 //!
-//! If the content was not the cause, that costs two more requests, and the attempt fails as it would have. Its
-//! retries get the plainer forms only when the refusal changes.
+//! If the content was not the cause, this costs two more requests, and the attempt fails with its original error.
+//! Retries of that attempt try the plainer forms again only if the error changes.
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -9,10 +9,11 @@ use tokio::time::Instant;
 
 use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
 
+/// Wraps a notifier, and resends a message whose content may have been refused in each plainer [`Form`] in turn.
 struct Plainer {
     notifier: Box<dyn Notifier>,
     integration: &'static str,
-    /// The [`gist`] of the last refusal that even the plainest form has got.
+    /// The [`error_signature`] of the last error with which the service refused even the plainest form.
     refusal_of_all: Mutex<String>,
 }
 
@@ -34,7 +35,7 @@ impl Plainer {
         }
 
         for form in [Form::Plain, Form::Subject] {
-            // What was cut from the refused form says nothing about this one.
+            // Discards the cut of the refused form, which does not apply to this form.
             let _ = notification.faults.take_cut();
 
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
@@ -58,8 +59,8 @@ impl Plainer {
     }
 }
 
-/// The step and the codes of a refusal, as in `delivery failure: 550 5.4.5`, and the plain words after them. Any other
-/// word may be an id of the session.
+/// Reduces an error message to the parts that are the same in every attempt. These are the first four words, as in
+/// `delivery failure: 550 5.4.5`, and the ordinary words after them. Any other word may be a session id.
 fn gist(message: &str) -> String {
     let is_plain = |word: &&str| {
         let word = word.trim_end_matches([' ', '.', ',']);

@@ -1,4 +1,5 @@
-//! What an integration implements, and what is generated from the list of integrations.
+//! The traits that an integration's settings implement, and the macro that generates code from the list of
+//! integrations.
 
 use std::{any::Any, fmt::Debug, sync::Arc};
 
@@ -11,15 +12,15 @@ use crate::go::yaml::{
 
 /// The settings of an integration: one entry of a receiver's `NAME_configs`, declared with `structure!`.
 pub trait Settings: Any + Debug + Dump + Send + Sync {
-    /// Its keys in `global`; `()` if it has none.
+    /// The type with the integration's keys in the `global` section, or `()` if it has none.
     type Global: GlobalKeys
     where
         Self: Sized;
 
-    /// Fills in what the entry leaves to `global`.
+    /// Fills in the values that this entry omits from the `global` section.
     ///
     /// # Errors
-    /// A required value is in neither place, or the resulting values do not go together.
+    /// A required value is neither in the entry nor in `global`, or the resulting values conflict.
     fn inherit(&mut self, global: &mut Self::Global, shared: &Shared<'_>) -> Result<(), Stop>
     where
         Self: Sized;
@@ -27,30 +28,33 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     /// Adds defaults that Alertmanager's dump of the configuration shows only for receivers that a route uses.
     fn complete_if_routed(&mut self) {}
 
-    /// Runs at the start and at every reload.
+    /// Builds the integration's notifier. It is called at startup and at every reload.
     ///
     /// # Errors
-    /// Certificates, keys or proxies that cannot be used.
+    /// A configured certificate, key or proxy cannot be used.
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError>;
 
-    /// The configured limit of a request, which the integration applies itself.
+    /// Returns the configured timeout of a request, if there is one. The integration applies it itself.
     fn timeout(&self) -> Option<std::time::Duration> {
         None
     }
 
-    /// What to change, if the vendor has retired the configured service or has announced to.
+    /// Returns migration advice if the vendor has retired the configured service, or has announced that it will.
     fn deprecation(&self) -> Option<&'static str> {
         None
     }
 }
 
-/// An integration's keys in `global`.
+/// The keys that an integration has in the `global` section of the configuration.
 pub trait GlobalKeys: Structure + Dump {
-    /// Where Alertmanager's dump has them, lowest first. That order differs from the one in receivers.
+    /// The position of these keys in Alertmanager's dump of `global`, lowest first. That order differs from the order
+    /// of the integrations in a receiver.
     const POSITION: u8 = u8::MAX;
 
+    /// Validates the keys.
+    ///
     /// # Errors
-    /// Keys are given that exclude each other.
+    /// Mutually exclusive keys are set.
     fn check(&self) -> Result<(), Stop> {
         Ok(())
     }
@@ -82,54 +86,56 @@ impl Dump for () {
     }
 }
 
-/// One integration of a receiver, checked and with everything inherited.
+/// The validated configuration of one integration of a receiver, including the values inherited from `global`.
 #[derive(Clone, Debug)]
 pub struct IntegrationConfig {
-    /// `webhook`, `email`, …: the name in the notification log and in metrics.
+    /// The integration's name in the notification log and in metrics, such as `webhook` or `email`.
     pub kind: &'static str,
-    /// Within the list of its kind, from 0.
+    /// The entry's zero-based index in the receiver's `NAME_configs` list.
     pub index: usize,
     pub send_resolved: bool,
     pub settings: Arc<dyn Settings>,
 }
 
-/// The default of a key: a call of a template of `template/default.tmpl`.
+/// Expands to a call of the built-in template `$name`, for use as the default value of a configuration key.
 macro_rules! default_template {
     ($name:literal) => {
         concat!("{{ template \"", $name, "\" . }}").to_owned()
     };
 }
 
-/// Generates `NAMES`, `Lists` and `Globals` from pairs of `module::Settings`. The module's name is the integration's.
-/// Those before the semicolon are Alertmanager's.
+/// Generates `NAMES`, `Lists` and `Globals` from a list of `module::Settings` pairs. Each module's name is its
+/// integration's name. The pairs before the semicolon are the integrations that Alertmanager has too.
 macro_rules! integrations {
     ($($name:ident :: $settings:ident),*; $($own:ident :: $own_settings:ident,)*) => {
-        /// Alertmanager's integrations. Their metrics always exist; those of the others only when they are configured.
+        /// The names of the integrations that Alertmanager has too. Their metrics always exist. Those of the other
+        /// integrations exist only when they are configured.
         pub const NAMES: &[&str] = &[$(stringify!($name)),*];
 
         registry::integrations!(@all $($name::$settings,)* $($own::$own_settings,)*);
     };
     (@all $($name:ident :: $settings:ident,)*) => {
-        /// The `NAME_configs` keys of a receiver. A null entry is kept, so that `inherit` can refuse it by name.
+        /// The `NAME_configs` lists of a receiver. A null entry is kept, so that `inherit` can reject it by name.
         #[derive(Clone, Debug, Default)]
         pub struct Lists {
             $($name: Vec<Option<Box<$name::$settings>>>,)*
         }
 
-        /// The keys that integrations have in `global`.
+        /// The keys of all integrations in the `global` section.
         #[derive(Clone, Debug, Default)]
         pub struct Globals {
             $($name: <$name::$settings as Settings>::Global,)*
         }
 
-        // A scope for the imports.
+        // This constant only provides a scope for the imports.
         const _: () = {
             use $crate::go::yaml::{NodeId, decode::{Decode as _, Decoder, Dump, Stop, Structure}, emit::Doc};
 
             type GlobalOf<T> = <T as Settings>::Global;
 
             impl Lists {
-                /// Completes every entry. Returns the failures, each with the path of its entry: `slack_configs[0]`.
+                /// Fills in every entry from `globals`. Returns the errors, each with the path of its entry, such as
+                /// `slack_configs[0]`.
                 pub fn inherit(&mut self, globals: &mut Globals, shared: &Shared<'_>) -> Vec<(String, Stop)> {
                     let mut failures = Vec::new();
                     $(for (index, entry) in self.$name.iter_mut().enumerate() {
@@ -148,14 +154,14 @@ macro_rules! integrations {
                     $(self.$name.extend(other.$name);)*
                 }
 
-                /// See [`Settings::complete_if_routed`].
+                /// Calls [`Settings::complete_if_routed`] for every entry.
                 pub fn complete_if_routed(&mut self) {
                     $(for entry in self.$name.iter_mut().flatten() {
                         entry.complete_if_routed();
                     })*
                 }
 
-                /// All entries, in the order of the list.
+                /// Returns all entries, ordered by kind of integration and then by index.
                 #[must_use]
                 pub fn configs(&self) -> Vec<IntegrationConfig> {
                     let mut all = Vec::new();
@@ -206,7 +212,7 @@ macro_rules! integrations {
             }
 
             impl Globals {
-                /// The failures of [`GlobalKeys::check`].
+                /// Runs [`GlobalKeys::check`] for every integration, and returns the errors.
                 #[must_use]
                 pub fn check(&self) -> Vec<Stop> {
                     [$(self.$name.check()),*].into_iter().filter_map(Result::err).collect()

@@ -1,4 +1,4 @@
-//! A notification outside the pipeline, to test a receiver or its templates.
+//! Builds a test notification and a notifier outside the pipeline, to test a receiver or its templates.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use crate::{
     template::Templates,
 };
 
-/// The alert of a test notification.
+/// The inputs for a test notification with a single alert.
 pub struct Trial<'a> {
     pub receiver: &'a str,
-    /// With `alertname`, by which it is grouped.
+    /// The alert's labels. Its `alertname` becomes the only group label.
     pub labels: Labels,
     pub annotations: Labels,
     pub generator_url: Arc<str>,
@@ -71,10 +71,10 @@ impl Trial<'_> {
     }
 }
 
-/// An integration that no metric knows; with `dry_run` it sends nothing.
+/// Builds a notifier for a test notification, which records no metrics. With `dry_run` it sends nothing.
 ///
 /// # Errors
-/// Its settings cannot be used.
+/// The settings in `config` cannot be used.
 pub fn integration(
     config: &IntegrationConfig,
     templates: &Arc<Templates>,

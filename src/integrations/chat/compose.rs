@@ -20,35 +20,36 @@ use crate::{
     template::{Data, Markup, Rendered, TemplateError, Templates},
 };
 
-/// With these two, title and mentions leave room for text in the smallest message (2,048 bytes).
+/// The maximum size of a title. Together with the next limit, it leaves space for text in the smallest message of any
+/// chat (2,048 bytes).
 const TITLE_BYTES_MAX: usize = 300;
 const MENTIONS_BYTES_MAX: usize = 1000;
-/// No message has room for more.
+/// The maximum number of alerts that a built-in text lists. No chat message is large enough for more.
 const ALERTS_MAX: usize = 500;
 const TEXT_BYTES_MAX: usize = 40_000;
 /// The tags that mention somebody in Feishu, WeCom and Google Chat, each with a zero-width space that disables it.
 const MENTION_TAGS: [(&str, &str); 3] = [("<at", "<\u{200b}at"), ("<@", "<\u{200b}@"), ("<users/", "<\u{200b}users/")];
 
-/// One notification within a message.
+/// One rendered notification. A chat message consists of one or more parts.
 #[derive(Clone)]
 pub(super) struct Part {
-    /// The same for all attempts on all nodes, and different for each notification.
+    /// The notification's idempotency key. It is the same for all attempts on all nodes.
     pub id: String,
-    /// See [`origin`].
+    /// The hash that identifies the group and the integration. See [`origin`].
     pub origin: u64,
     pub is_firing: bool,
-    /// One line of plain text; may be empty.
+    /// The title, as one line of plain text. It may be empty.
     pub title: String,
     /// The title, or the group's name if there is none.
     pub subject: String,
-    /// In the chat's markup.
+    /// The body, in the chat's markup.
     pub text: String,
     pub mentions: Mentions,
-    /// What was left out, for the log.
+    /// Warnings to log about the mentions or text that were left out.
     pub warnings: Vec<String>,
 }
 
-/// The ids contain no characters that could end a tag.
+/// The people to mention in a message. The ids contain no characters that could end a tag.
 #[derive(Clone, Default)]
 pub(super) struct Mentions {
     pub all: bool,
@@ -69,7 +70,7 @@ impl Part {
         Arc::new(Part { mentions: Mentions::default(), ..self.clone() })
     }
 
-    /// The escaped title between `open` and `close`; empty without a title.
+    /// Returns the escaped title between `open` and `close`, or an empty string if there is no title.
     pub fn heading(&self, markup: Markup, open: &str, close: &str) -> String {
         if self.title.is_empty() { String::new() } else { format!("{open}{}{close}", markup.escape(&self.title)) }
     }
@@ -80,7 +81,7 @@ impl Mentions {
         !self.all && self.users.is_empty() && self.mobiles.is_empty()
     }
 
-    /// The mentions of all parts.
+    /// Returns the union of the mentions of `parts`.
     pub fn of(parts: &[Arc<Part>]) -> Self {
         let union = |ids: fn(&Mentions) -> &Vec<String>| {
             let mut all: Vec<String> = parts.iter().flat_map(|part| ids(&part.mentions)).cloned().collect();
@@ -93,7 +94,8 @@ impl Mentions {
         Mentions { all, users: union(|mentions| &mentions.users), mobiles: union(|mentions| &mentions.mobiles) }
     }
 
-    /// A `tag` for each id. `everybody` is the id for all members, if the chat needs one in the text.
+    /// Formats each mentioned id with `tag`, and joins the results with spaces. `everybody` is the id that mentions all
+    /// members, if the chat needs one in the text.
     pub fn tags(&self, everybody: Option<&str>, tag: impl Fn(&str) -> String) -> String {
         let ids = self.users.iter().chain(&self.mobiles).map(String::as_str);
         let everybody = if self.all { everybody } else { None };
@@ -140,7 +142,8 @@ impl<'a> Composer<'a> {
         Arc::new(part)
     }
 
-    /// The valid ids that the templates yield. `all` is noted in the part.
+    /// Renders the templates `sources`, and returns the valid user ids in their output. A mention of `all`, and a
+    /// warning about dropped ids, are recorded in `part`.
     fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
         let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
         let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
@@ -180,7 +183,8 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// `None` for the configured form.
+    /// Returns the substitute text for the notification's plainer form, shortened to fit. `None` for
+    /// `Form::Configured`.
     fn plainer_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
         let markup = self.service.markup();
         let text = markup.escape(&Fallback::Alerts.in_form(self.notification)?);
@@ -194,7 +198,8 @@ impl<'a> Composer<'a> {
         Some(self.truncated(&text, 0, fits, part))
     }
 
-    /// The shipped texts count nothing, so they can be rendered for as many whole alerts as fit.
+    /// Renders the built-in text for as many whole alerts as fit. That is safe because the built-in texts count no
+    /// alerts.
     fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);
@@ -253,7 +258,7 @@ impl<'a> Composer<'a> {
         shortener.shorten(&all).unwrap_or_default()
     }
 
-    /// All alerts, unless `max_alerts` asks for fewer.
+    /// Returns the number of alerts to list: all of them, or `max_alerts` if that is set and smaller.
     fn alerts_wanted(&self) -> usize {
         let alerts = self.notification.alerts.len();
         match usize::try_from(self.options.keys.max_alerts) {
@@ -262,7 +267,8 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// The beginning of `text`, and a link.
+    /// Returns the longest beginning of `text` that fits, followed by a link to all alerts. `left_out` is the number of
+    /// alerts that `text` omits.
     fn truncated(&self, text: &str, left_out: usize, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         part.warnings.push("Truncated text".to_owned());
         let syntax = Syntax::Chat(self.service.markup());
@@ -305,7 +311,7 @@ impl<'a> Composer<'a> {
     }
 
     fn field(&self, field: &str, source: &str) -> String {
-        // The configured title has the robot's keyword, if it needs one, so only the last form replaces it.
+        // The configured title contains the keyword that a robot may require, so only the plainest form replaces it.
         if self.notification.form == Form::Subject
             && let Some(plainer) = Fallback::of(field).in_form(self.notification)
         {
@@ -325,7 +331,7 @@ impl<'a> Composer<'a> {
     }
 }
 
-/// Identifies a group at one integration.
+/// Returns a hash that identifies the notification's group and the integration with these `options`.
 pub(super) fn origin(options: &Options, notification: &Notification) -> u64 {
     let Options { keys, text, message_type, mention_mobiles, room_id, .. } = options;
     let settings =
@@ -334,14 +340,14 @@ pub(super) fn origin(options: &Options, notification: &Notification) -> u64 {
     texts.fold(keys.max_alerts, |seed, text| xxh64(text.as_bytes(), seed))
 }
 
-/// The id by which a service recognises the retry of a message.
+/// Returns the idempotency key of the message with these `parts`, by which a service recognises a retry.
 pub(super) fn message_id(parts: &[Arc<Part>]) -> String {
     let mut id = key_hash(&join(parts.iter().map(|part| part.id.clone()), " "));
     id.truncate(32);
     id
 }
 
-/// One line of plain text for the whole message.
+/// Returns a one-line subject for a message: that of one part, preferably a firing one, and the number of other parts.
 pub(super) fn subject(parts: &[Arc<Part>]) -> String {
     let first = parts.iter().min_by_key(|part| (!part.is_firing, &part.subject)).map_or("", |part| &part.subject);
     if parts.len() > 1 { format!("{first} (+{})", parts.len() - 1) } else { first.to_owned() }
@@ -356,7 +362,8 @@ fn one_line(text: &str) -> String {
     truncate_bytes(&text.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_BYTES_MAX).0
 }
 
-/// Disables the mentions in labels and annotations, because users' own templates may not escape values.
+/// Returns a copy of `notification` with the mention tags in its labels and annotations disabled, because user-defined
+/// templates may not escape values.
 fn without_mentions(notification: &Notification) -> Notification {
     let disable =
         |text: &str| MENTION_TAGS.iter().fold(text.to_owned(), |text, (tag, disabled)| text.replace(tag, disabled));

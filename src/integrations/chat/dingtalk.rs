@@ -27,7 +27,7 @@ use crate::{
     template::Markup,
 };
 
-/// More than 20 block the robot for [`BLOCK`].
+/// The rate at which messages are sent. More than 20 a minute get the robot blocked for [`BLOCK`].
 const MESSAGES_PER_MINUTE: u32 = 18;
 const BLOCK: Duration = Duration::from_secs(600);
 const BODY_BYTES_MAX: usize = 20_000;
@@ -140,7 +140,7 @@ impl Service for DingTalk {
             }
 
             let sent = robot::send(sender, post(url, &self.body(parts)), cause).await;
-            // A signature is valid for any message, for an hour.
+            // The signature is redacted, because it is valid for any message for an hour.
             sent.map_err(|refusal| refusal.hiding(sender, sign.as_slice()))
         })
     }

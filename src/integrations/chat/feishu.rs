@@ -25,10 +25,10 @@ use crate::{
     template::Markup,
 };
 
-/// The limit is 100, and 5 a second.
+/// The rate at which messages are sent. Feishu allows 100 a minute, and 5 a second.
 const MESSAGES_PER_MINUTE: u32 = 90;
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
-/// 20 kB, less the signature.
+/// The maximum size of a request body: Feishu's 20 kB, less the space for the signature.
 const BODY_BYTES_MAX: usize = 19_900;
 
 structure! {
@@ -118,7 +118,7 @@ impl Service for Feishu {
             }
 
             let sent = robot::send(sender, post(to.url.clone(), &body), cause).await;
-            // A signature is valid for any message, for an hour.
+            // The signature is redacted, because it is valid for any message for an hour.
             sent.map_err(|refusal| refusal.hiding(sender, sign.as_slice()))
         })
     }
@@ -150,7 +150,8 @@ fn card(parts: &[Arc<Part>]) -> Value {
     json!({"msg_type": "interactive", "card": card})
 }
 
-/// Unlike at DingTalk, timestamp and secret are the key, and the message is empty.
+/// Returns the signature for a request. Unlike at DingTalk, the timestamp and secret form the HMAC key, and the signed
+/// message is empty.
 fn signature(timestamp_seconds: i64, secret: &str) -> String {
     robot::sign(&format!("{timestamp_seconds}\n{secret}"), "")
 }

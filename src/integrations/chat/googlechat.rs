@@ -24,9 +24,9 @@ use crate::{
     template::Markup,
 };
 
-/// The limit is one a second.
+/// The rate at which messages are sent. Google Chat allows one a second.
 const MESSAGES_PER_MINUTE: u32 = 48;
-/// 32,000, less the thread.
+/// The maximum size of a request body: Google's 32,000 bytes, less the space for the thread key.
 const BODY_BYTES_MAX: usize = 31_900;
 
 structure! {
@@ -83,7 +83,7 @@ impl Service for GoogleChat {
         body(parts).to_string().len() <= BODY_BYTES_MAX
     }
 
-    /// All webhooks of a space share its limit. They differ only in the query.
+    /// Returns the URL without its query. The webhooks of a space share one rate limit, and differ only in the query.
     fn address(&self, destination: &Destination) -> String {
         destination.url.split('?').next().unwrap_or_default().to_owned()
     }

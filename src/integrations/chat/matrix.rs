@@ -35,9 +35,9 @@ use crate::{
     template::Markup,
 };
 
-/// Each homeserver sets its own limit, and says in a 429 how long to wait.
+/// The initial rate at which messages are sent. Each homeserver sets its own limit, and says in a 429 how long to wait.
 const MESSAGES_PER_MINUTE: u32 = 30;
-/// An event may have 65,536 bytes, with what the homeserver adds.
+/// The maximum size of an event's content. A whole event may have 65,536 bytes, including what the homeserver adds.
 const CONTENT_BYTES_MAX: usize = 40_000;
 
 structure! {
@@ -59,7 +59,7 @@ impl MatrixConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
         required(self.homeserver_url.is_some(), "missing homeserver_url on matrix_config")?;
 
-        // Without quotes, YAML reads an id as a tag and an alias as a comment.
+        // Without quotes, YAML reads a room id (`!…`) as a tag, and a room alias (`#…`) as a comment.
         required(
             self.room_id.starts_with(['!', '#']) || self.room_id.contains("{{"),
             "room_id on matrix_config must be '!id:server' or '#alias:server', in quotes",
@@ -123,7 +123,7 @@ impl Service for Matrix {
         content(parts).to_string().len() <= CONTENT_BYTES_MAX
     }
 
-    /// The limit is for the account, in all its rooms.
+    /// Returns the homeserver and access token, because the rate limit applies to the account across all its rooms.
     fn address(&self, destination: &Destination) -> String {
         format!("{} {}", destination.url, destination.secret)
     }
@@ -137,7 +137,7 @@ impl Service for Matrix {
     }
 }
 
-/// The requests for one message.
+/// Makes the API requests that send one message as a Matrix account.
 struct Account<'a> {
     sender: &'a Sender,
     to: &'a Destination,
@@ -174,7 +174,8 @@ impl Account<'_> {
         Ok(Some(self.to.thread.clone().unwrap_or(event)))
     }
 
-    /// An alias is resolved each time, since it moves when its room is upgraded.
+    /// Returns the id of the destination room. An alias is resolved each time, because it moves when its room is
+    /// upgraded.
     async fn room_id(&self) -> Result<String, NotifyError> {
         if !self.to.room.starts_with('#') || self.sender.is_dry_run() {
             return Ok(self.to.room.clone());
@@ -195,7 +196,7 @@ impl Account<'_> {
         self.sender.exchange(request).await
     }
 
-    /// A field of a successful response.
+    /// Checks the status of `response`, and returns the string field `name` of its JSON body.
     fn field(&self, response: &Response, name: &str) -> Result<String, NotifyError> {
         let body = json_of(response);
         if let Err(mut error) = http_status::check(response, &[429], self.sender.now()) {

@@ -1,8 +1,9 @@
-//! Chats that Alertmanager does not have (docs/chats.md). They share one notifier; a `Service` supplies what differs.
+//! The chat integrations that Alertmanager does not have (docs/chats.md). They share one notifier, and each implements
+//! `Service` for what differs.
 //!
-//! `compose` renders a notification as a part that fits into a message. `pacer` spaces the messages to one address and
-//! merges the parts that are ready at the same time. Each attempt then waits for the response to the message that
-//! carries its part.
+//! One chat message can carry several notifications, each as a *part*. `compose` renders a notification as a part that
+//! fits into a message. `pacer` limits the rate of messages to one address, and merges the parts that are ready at the
+//! same time. Each attempt then waits for the response to the message that carries its part.
 
 mod compose;
 pub mod dingtalk;
@@ -38,12 +39,12 @@ use crate::{
     net::settings::{HttpConfig, SecretSource, client::http_config, http::Http},
 };
 
-/// Keys of the group's receiver data: its thread, and the room that has it.
+/// The keys in a group's receiver data for the id of its thread, and for the room that contains the thread.
 const THREAD: &str = "thread";
 const ROOM: &str = "room";
 
 structure! {
-    /// The keys that all chats have.
+    /// The configuration keys that all chat integrations have.
     ChatKeys "chat" {
         http_config: Option<Box<Http>>;
         title: String = default_template!("chat.default.title");
@@ -52,11 +53,11 @@ structure! {
     }
 }
 
-/// The settings of any chat.
+/// The settings of a chat integration, in a form that is the same for all services.
 struct Options {
     keys: ChatKeys,
     url: SecretSource,
-    /// The signing secret or access token, with the key of its file.
+    /// The signing secret or access token, with the name of its `_file` configuration key for error messages.
     secret: Option<(&'static str, SecretSource)>,
     text: String,
     message_type: String,
@@ -93,7 +94,7 @@ impl Options {
     }
 }
 
-/// One entry of a chat's `NAME_configs`.
+/// The notifier for one entry of a chat's `NAME_configs`.
 struct Chat {
     service: Box<dyn Service>,
     options: Options,
@@ -101,7 +102,8 @@ struct Chat {
     http: Arc<HttpConfig>,
     clock: Clock,
     pacers: Pacers,
-    /// Lets notifications that have to wait skip reading the URL's file.
+    /// The pacer that was used last. With it, a notification that has to wait is turned away without reading the URL's
+    /// file.
     last_pacer: Mutex<Option<Arc<Pacer>>>,
 }
 
@@ -198,7 +200,7 @@ impl Chat {
         })
     }
 
-    /// `None` in a dry run.
+    /// Returns the rate limiter for `destination`, or `None` in a dry run.
     fn pacer(&self, destination: &Destination) -> Option<Arc<Pacer>> {
         if self.sender.is_dry_run() {
             return None;
@@ -209,7 +211,8 @@ impl Chat {
         Some(pacer)
     }
 
-    /// Sends one message. If the service refuses something that can be left out, sends it once more without.
+    /// Sends `parts` as one message. If the service refuses its thread or its mentions, sends it once more without
+    /// them.
     async fn send(&self, pacer: &Pacer, destination: &Destination, parts: &[Arc<Part>]) -> Sent {
         let Refusal { error, remedy } = match self.request(destination, parts).await {
             Ok(thread) => return Ok(thread),

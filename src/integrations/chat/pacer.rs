@@ -1,11 +1,13 @@
-//! Keeps the messages to one address below the service's rate limit, and merges notifications into them.
+//! Keeps the messages to one chat address below the service's rate limit, and merges notifications into shared
+//! messages.
 //!
 //! Requests are evenly spaced, and each node of a cluster uses an equal share of the rate. So the limit holds without
 //! coordination, also during a partition, and a restart adds at most one message.
 //!
-//! Notifications do not queue here. Before each request there is a short *round* that admits as many as one message can
-//! carry. The others sleep in the dispatcher until the next round, without a claim or rendered content: a peer can take
-//! them over, and a silence still applies. Admitted ones ask their peers and then [submit](Pacer::submit) their part.
+//! Notifications do not queue here. Before each request there is a short *round*, which admits as many notifications as
+//! one message can carry. The others sleep in the dispatcher until the next round. They have not claimed the sending
+//! from their peers and hold no rendered content, so a peer can take them over, and a new silence still applies. An
+//! admitted notification first coordinates with the peers, and then [submits](Pacer::submit) its rendered *part*.
 
 use std::{
     collections::HashMap,
@@ -29,36 +31,39 @@ use crate::{
     integrations::{FailureReason, NotifyError, common::http_status},
 };
 
-/// A minute, and a margin for requests that are delayed on their way. Without it, each node could get one more message
-/// into the service's minute.
+/// The interval over which a minute's messages are spread: a minute, plus a margin for requests that are delayed in
+/// transit. Without the margin, each node could get one more message into the service's minute.
 const WINDOW: Duration = Duration::from_secs(63);
-/// How long a round admits notifications.
+/// The length of a round, which is the time during which notifications are admitted to the next message.
 const ROUND: Duration = Duration::from_millis(250);
-/// How long a message waits for more parts: a round, and time for asking the peers.
+/// The time that a message waits for more parts. It covers a round, and the time to coordinate with the peers.
 const GATHER: Duration = Duration::from_millis(500);
-/// Rounds are postponed when their request would be later than this.
+/// The maximum time by which the next free request may lag behind the next round. Beyond it, the round is postponed.
 const LAG_MAX: Duration = Duration::from_secs(1);
-/// An attempt fails rather than wait longer for its request. This also bounds the number of open messages.
+/// The maximum time that an attempt waits for its request before it fails. This also bounds the number of open
+/// messages.
 const WAIT_MAX: Duration = WINDOW;
-/// The longest pause that a service can ask for: DingTalk's block.
+/// The longest pause that a service can ask for. It is the length of DingTalk's block.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
-/// The longest interval that is learned from a server's waits, and how long it is kept after the last of them.
+/// The longest request interval that is learned from the waits that a server demands.
 const LEARNED_MAX: Duration = Duration::from_secs(30);
+/// The time for which a learned interval applies after the server's last demand.
 const LEARNED_FOR: Duration = Duration::from_mins(30);
-/// Fewer than the attempts that one integration may run at once.
+/// The maximum number of parts in one message. It is less than the number of concurrent attempts per integration.
 const PARTS_MAX: usize = 50;
-/// Entries of [`State::halves`].
+/// The maximum number of entries in [`State::halves`].
 const HALVES_MAX: usize = 1024;
 
-/// The outcome of a message: its thread, if it has one.
+/// The result of sending a message. On success it has the id of the message's thread, if there is one.
 pub(super) type Sent = Result<Option<String>, NotifyError>;
 type SentFuture = BoxFuture<'static, Sent>;
 
-/// The pacing state of all chat addresses. One for the process, so that it outlives reloads; clones share it.
+/// The rate limiters of all chat addresses. There is one instance per process, so that they survive reloads. Clones
+/// share the state.
 #[derive(Clone, Default)]
 pub struct Pacers(Arc<Mutex<HashMap<String, Arc<Pacer>>>>);
 
-/// Paces one address.
+/// The rate limiter for one chat address.
 pub(super) struct Pacer {
     clock: Clock,
     messages_per_minute: u32,
@@ -67,18 +72,19 @@ pub(super) struct Pacer {
 }
 
 struct State {
-    /// Between two requests of this node.
+    /// The minimum time between two requests of this node.
     interval: Duration,
-    /// The interval that the server has demanded, and until when it is followed.
+    /// The request interval that was learned from the server's waits, and the time at which it expires.
     learned: Option<(Duration, Instant)>,
     accepted_at: Option<Instant>,
     next_request_at: Instant,
     next_round_at: Instant,
-    /// Set when the service reports that its limit is exceeded.
+    /// The end of the pause that began when the service reported that its rate limit was exceeded.
     paused_until: Instant,
     round: Option<Round>,
     open: Vec<OpenMessage>,
-    /// By [`Part::origin`]: which half of a refused message it was in. See [`Pacer::split`].
+    /// For each group of a refused message, by [`Part::origin`], the id of the half that it was put in. See
+    /// [`Pacer::split`].
     halves: HashMap<u64, u64>,
     splits: u64,
 }
@@ -90,15 +96,17 @@ struct MergeKey {
     half: Option<u64>,
 }
 
+/// A short window before a request, in which notifications with the same `key` are admitted to one message.
 struct Round {
     until: Instant,
     key: MergeKey,
-    /// Only to measure the message: the attempts render theirs after asking the peers.
+    /// The admitted parts, which serve only to measure the message's size. Each attempt renders its part again after it
+    /// has coordinated with the peers.
     parts: Vec<Arc<Part>>,
 }
 
-/// A message that still takes parts. The attempts own the parts and the request, so a cancelled attempt withdraws its
-/// part, and the last one cancels the request.
+/// A message that is not sent yet and still accepts parts. It holds only weak references, and the attempts own the
+/// parts and the request. So a cancelled attempt withdraws its part, and the last one to go cancels the request.
 struct OpenMessage {
     at: Instant,
     key: MergeKey,
@@ -148,8 +156,9 @@ impl Pacer {
         }
     }
 
-    /// Fails with the moment to ask again, unless a round is open or can start. A retry starts one a little later than
-    /// a first attempt could, so that groups which keep failing do not use up the rate.
+    /// Checks that a round of admissions is open or can start. Otherwise fails with the time at which to ask again. A
+    /// retry may start a round a little later than a first attempt, so that groups that keep failing do not use up the
+    /// rate.
     pub fn check_open(&self, is_retry: bool) -> Result<(), Instant> {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
@@ -162,7 +171,8 @@ impl Pacer {
         }
     }
 
-    /// Reserves room in the next message, or fails with the start of the next round.
+    /// Admits a notification to the next message, or fails with the start time of the next round. `part` renders the
+    /// notification, to measure whether it fits.
     pub fn admit(
         &self,
         service: &dyn Service,
@@ -206,7 +216,7 @@ impl Pacer {
         Err(state.next_round_at)
     }
 
-    /// Adds the part to an open message, or opens one that `send` will send. Returns that message's outcome.
+    /// Adds `part` to an open message, or opens a new message that `send` will send. Waits for that message's result.
     pub async fn submit(
         self: &Arc<Self>,
         service: &dyn Service,
@@ -241,7 +251,8 @@ impl Pacer {
         self.check_not_paused()
     }
 
-    /// Keeps the two halves of a refused message apart in their retries. Repeated, this isolates the part at fault.
+    /// Splits the `parts` of a refused message into two halves, whose retries never share a message. Repeated splits
+    /// isolate the part that causes the refusal.
     pub fn split(&self, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         if state.halves.len() >= HALVES_MAX {
@@ -268,7 +279,8 @@ impl Pacer {
         sent
     }
 
-    /// Forgets the splits of delivered parts, or pauses for as long as the service demands.
+    /// Updates the state after a request. Success clears the splits of `parts`. A rate-limit error pauses the address
+    /// for as long as the service demands.
     fn record_outcome(&self, sent: &Sent, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
@@ -284,7 +296,7 @@ impl Pacer {
                 let until = now + PAUSE_MAX.min(*pause);
                 state.pause(until);
 
-                // The server wants this much time between the message that it took last and the next.
+                // The interval that the server demands runs from the last accepted message to the end of the pause.
                 let demanded = state.accepted_at.map(|accepted| until.saturating_duration_since(accepted));
                 if self.has_own_limit
                     && let Some(interval) = demanded
@@ -304,7 +316,8 @@ impl Pacer {
 }
 
 impl State {
-    /// The open round, or `None` if one can start. Otherwise fails with the start of the next.
+    /// Returns the open round, or `None` if a new one can start now. Otherwise fails with the start time of the next
+    /// round.
     fn current_round(&mut self, now: Instant) -> Result<Option<&mut Round>, Instant> {
         self.round.take_if(|round| round.until <= now);
         if self.round.is_none() && now < self.next_round_at { Err(self.next_round_at) } else { Ok(self.round.as_mut()) }
@@ -314,7 +327,8 @@ impl State {
         MergeKey { destination, half: self.halves.get(&origin).copied() }
     }
 
-    /// Takes the first free instant for a request.
+    /// Reserves the first free time slot for a request, at `earliest` or later. Fails if the wait would exceed
+    /// [`WAIT_MAX`].
     fn book_request(&mut self, earliest: Instant) -> Result<Instant, NotifyError> {
         let at = self.next_request_at.max(earliest);
         if at > earliest + WAIT_MAX {
@@ -341,7 +355,8 @@ impl OpenMessage {
         self.parts.iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// `None` if the part does not fit.
+    /// Adds `part` to this message, and returns the future of the message's result. Returns `None` if the part does not
+    /// fit, or if the message was cancelled.
     fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SentFuture>> {
         let sent = self.sent.as_ref()?;
         let mut parts = self.live_parts();
@@ -360,7 +375,8 @@ fn fits(service: &dyn Service, parts: &[Arc<Part>]) -> bool {
     parts.len() <= PARTS_MAX && service.fits(parts)
 }
 
-/// Each node gets a whole number of messages a minute: fractions would add up to more than the limit in some minutes.
+/// Returns the time between two requests of one node when `nodes` nodes share the rate. Each node gets a whole number
+/// of messages a minute, because fractions would add up to more than the limit in some minutes.
 fn interval(messages_per_minute: u32, nodes: usize) -> Duration {
     let nodes = u32::try_from(nodes).unwrap_or(u32::MAX).max(1);
     WINDOW / (messages_per_minute / nodes).max(1)

@@ -1,4 +1,5 @@
-//! What the group robots of DingTalk, Feishu and WeCom share: a secret URL, and errors as codes inside HTTP 200.
+//! The code that the group robots of DingTalk, Feishu and WeCom share. They all have a secret URL, and report errors as
+//! codes in the body of an HTTP 200.
 
 use std::time::Duration;
 
@@ -20,11 +21,12 @@ use crate::{
     },
 };
 
-/// The names of the code and its message: DingTalk's and WeCom's, Feishu's, and Feishu's older ones.
+/// The JSON fields with the error code and its message: those of DingTalk and WeCom, of Feishu, and of Feishu's older
+/// API.
 const CODE_FIELDS: [(&str, &str); 3] = [("errcode", "errmsg"), ("code", "msg"), ("StatusCode", "StatusMessage")];
-/// Feishu's `Retry-After`.
+/// The header that Feishu sends in place of `Retry-After`.
 const RESET_HEADER: &str = "x-ogw-ratelimit-reset";
-/// How the robots say "too fast", for codes that we do not know.
+/// Phrases in an error message that indicate a rate limit. They are used if the error code is unknown.
 const RATE_LIMIT_WORDS: [&str; 7] =
     ["too many request", "too fast", "rate limit", "frequen", "per minute", "频率", "限流"];
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
@@ -34,15 +36,15 @@ pub(super) const WRONG_SIGNATURE: Cause = Cause::Denied("check secret, and this 
 pub(super) const NO_KEYWORD: Cause = Cause::Denied("put one of the robot's keywords into title");
 pub(super) const WRONG_IP: Cause = Cause::Denied("add this machine's public IP address to the robot's list");
 
-/// What an error code means.
+/// The meaning of a robot's error code.
 pub(super) enum Cause {
     Busy,
-    /// With the time for which the robot accepts nothing.
+    /// The rate limit was exceeded. The value is the time for which the robot accepts no message.
     RateLimited(Duration),
-    /// With advice for the operator.
+    /// The robot denies access. The value is advice for the operator.
     Denied(&'static str),
     MaybeMentions,
-    /// Perhaps the text: the services have dozens of codes for it.
+    /// Any other code. The message's text may be the cause, since the services have dozens of codes for bad content.
     Other,
 }
 
@@ -56,14 +58,15 @@ pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text:
     required(allowed.contains(&message_type), &reason).map_err(|stop| stop.at_key("message_type"))
 }
 
-/// HMAC-SHA256 in base64.
+/// Returns the HMAC-SHA256 of `message` with `key`, in base64.
 pub(super) fn sign(key: &str, message: &str) -> String {
     #[allow(clippy::expect_used, reason = "HMAC takes keys of any length")]
     let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).expect("any length is fine");
     BASE64_STANDARD.encode(mac.chain_update(message).finalize().into_bytes())
 }
 
-/// Sends the request. `cause` interprets an error code and its message in lower case.
+/// Sends `request` to a robot, and checks the result code in the response. `cause` classifies an error code, and gets
+/// the error message in lower case.
 pub(super) async fn send(
     sender: &Sender,
     request: Request,
@@ -89,14 +92,15 @@ pub(super) async fn send(
     Err(refusal(cause, error, &response, status.err()))
 }
 
-/// Adds to `error` what follows from its cause. If the cause is unknown, an error of the HTTP status takes its place.
+/// Sets the reason, retry policy and advice of `error` according to `cause`. If the cause is unknown, `status_error`
+/// takes precedence.
 fn refusal(cause: Cause, error: NotifyError, response: &Response, status_error: Option<NotifyError>) -> Refusal {
     let error = match cause {
         Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },
         Cause::RateLimited(usual) => {
             let reset = response.headers.get(RESET_HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
             let pause = reset.map_or(usual, Duration::from_secs);
-            // No attempt is made during the pause, so a long one has to show in the metrics now.
+            // No attempt is made during the pause, so a long pause has to count as a failure in the metrics now.
             let counts_at_once = pause > MINUTE;
             NotifyError {
                 retry: true,

@@ -1,4 +1,4 @@
-//! What differs between chats.
+//! The trait that each chat service implements, and its types and helpers.
 
 use std::sync::Arc;
 
@@ -26,15 +26,15 @@ pub(super) trait Service: Send + Sync + 'static {
 
     fn markup(&self) -> Markup;
 
-    /// Messages that all nodes together send to one address.
+    /// Returns the number of messages per minute that all nodes together may send to one address.
     fn messages_per_minute(&self) -> u32;
 
-    /// Whether each server has a limit of its own, which shows in the waits that it demands.
+    /// Whether each server sets its own rate limit, which then has to be learned from the waits that it demands.
     fn has_own_limit(&self) -> bool {
         false
     }
 
-    /// What the rate limit applies to.
+    /// Returns the key to which the rate limit applies. Destinations with the same key share one limit.
     fn address(&self, destination: &Destination) -> String {
         destination.url.clone()
     }
@@ -42,7 +42,7 @@ pub(super) trait Service: Send + Sync + 'static {
     /// Whether one message can carry these parts.
     fn fits(&self, parts: &[Arc<Part>]) -> bool;
 
-    /// For services whose user ids have a fixed form.
+    /// Whether the id is a valid user id. Services whose ids have a fixed format override this.
     fn is_user_id(&self, _id: &str) -> bool {
         true
     }
@@ -61,17 +61,17 @@ pub(super) type Sending<'a> = BoxFuture<'a, Result<Option<String>, Refusal>>;
 #[derive(Clone, PartialEq)]
 pub(super) struct Destination {
     pub url: String,
-    /// The signing secret or access token; may be empty.
+    /// The signing secret or access token. It is empty if none is configured.
     pub secret: String,
     pub http: Arc<HttpConfig>,
     pub message_type: String,
     pub room: String,
     pub uses_threads: bool,
-    /// The thread to reply in.
+    /// The thread to reply in, or `None` to post a top-level message.
     pub thread: Option<String>,
 }
 
-/// A message that was not delivered.
+/// The error for a message that was not delivered, and the change that might get it accepted.
 pub(super) struct Refusal {
     pub error: NotifyError,
     pub remedy: Option<Remedy>,
@@ -85,7 +85,7 @@ pub(super) enum Remedy {
 }
 
 impl Destination {
-    /// What errors must not show.
+    /// Returns the strings to redact from errors: the secret, and the tokens in the URL.
     pub fn secrets(&self) -> Vec<String> {
         let url = Parts::split(&self.url);
         let query = form_urlencoded::parse(url.query.unwrap_or_default().as_bytes());
@@ -110,17 +110,17 @@ impl From<NotifyError> for Refusal {
     }
 }
 
-/// A `POST` whose response is read.
+/// Returns a JSON `POST` request whose response body will be read.
 pub(super) fn post(url: String, body: &Value) -> Request {
     Request { body_wanted: true, ..Request::post_json(url, body.to_string()) }
 }
 
-/// The response's body; null if it is not JSON.
+/// Parses the body of `response` as JSON. Returns null if it is not JSON.
 pub(super) fn json_of(response: &Response) -> Value {
     serde_json::from_slice(&response.body).unwrap_or_default()
 }
 
-/// A 2xx that lacks the service's confirmation, as from a proxy's login page.
+/// Returns the error for a 2xx response without the `field` that confirms delivery, such as a proxy's login page.
 pub(super) fn unconfirmed(response: &Response, field: &str) -> NotifyError {
     http_status::unreadable(&format!("the response has no {field}: {}", String::from_utf8_lossy(&response.body)))
 }

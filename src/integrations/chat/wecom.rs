@@ -22,7 +22,7 @@ use crate::{
     template::Markup,
 };
 
-/// The limit is 20.
+/// The rate at which messages are sent. WeCom allows 20 a minute.
 const MESSAGES_PER_MINUTE: u32 = 18;
 const MARKDOWN_BYTES_MAX: usize = 4096;
 const TEXT_BYTES_MAX: usize = 2048;
@@ -93,7 +93,7 @@ impl Settings for WeComConfig {
 #[derive(PartialEq)]
 enum WeCom {
     Markdown,
-    /// Has lists and tables, but neither colours nor mentions.
+    /// The newer Markdown, which has lists and tables, but neither colours nor mentions.
     MarkdownV2,
     Text,
 }
@@ -157,7 +157,7 @@ impl Service for WeCom {
     }
 }
 
-/// How long to wait, if the code says that there were too many calls in a minute, or at once.
+/// Returns the time to wait if the error `code` means too many calls per minute or too many concurrent calls.
 pub(crate) fn rate_limit(code: i64) -> Option<Duration> {
     match code {
         45_009 => Some(Duration::from_secs(60)),

@@ -7,11 +7,11 @@ use crate::go::url::{Parts, escape_path};
 
 pub use crate::go::url::escape_segment;
 
-/// Shorter parts of a path or a query are words, not tokens.
+/// The minimum length of a path segment or query value that is redacted as a token. Shorter ones are ordinary words.
 const TOKEN_BYTES_MIN: usize = 16;
 
-/// The base with `path` (whose segments are escaped already) after its own path and before its query; slashes that
-/// follow one another become one.
+/// Inserts `path`, which must be escaped already, between the path and the query of the URL `base`. Repeated slashes
+/// are collapsed.
 #[must_use]
 pub fn join(base: &str, path: &str) -> String {
     let base = Parts::split(base);
@@ -20,14 +20,14 @@ pub fn join(base: &str, path: &str) -> String {
     Parts { path: &path, ..base }.to_string()
 }
 
-/// The base with `path`, which is not escaped yet, right behind its own path and before its query.
+/// Escapes `path` and appends it to the path of the URL `base`, without adding a slash. The query is kept.
 #[must_use]
 pub fn append(base: &str, path: &str) -> String {
     let base = Parts::split(base);
     Parts { path: &format!("{}{}", base.path, escape_path(path)), ..base }.to_string()
 }
 
-/// The URL with one more parameter; all of them in order of their names, as Go writes them.
+/// Returns `url` with the query parameter `name` set to `value`. The parameters are sorted by name, as Go writes them.
 #[must_use]
 pub fn with_parameter(url: &str, name: &str, value: &str) -> String {
     let url = Parts::split(url);
@@ -41,14 +41,14 @@ pub fn with_parameter(url: &str, name: &str, value: &str) -> String {
     Parts { query: Some(&query), fragment: None, ..url }.to_string()
 }
 
-/// The host as it is written, with its port.
+/// Returns the host and port of `url`, as they are written.
 #[must_use]
 pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// The parts of a URL to redact: the whole URL, its path and query, its password, and each token-like part, also
-/// decoded.
+/// Returns the strings to redact for `url`: the whole URL, its path with the query, its password, and each part that
+/// looks like a token, both encoded and decoded.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
     // Not `Parts::split`: the secrets of a URL with a missing or malformed scheme must be found too.

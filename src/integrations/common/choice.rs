@@ -1,6 +1,7 @@
-//! Fields that have a fixed set of values, such as a priority.
+//! Parses rendered fields that allow only a fixed set of values, such as a priority.
 
-/// The first of `values` that the text holds, in any case. A template that ranges over the alerts writes one for each.
+/// Returns the first of `values` that occurs in `text`, ignoring case. `text` may contain several, because a template
+/// that ranges over the alerts writes one value for each.
 #[must_use]
 pub fn first_held(text: &str, values: &[&'static str]) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();

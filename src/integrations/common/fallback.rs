@@ -1,4 +1,5 @@
-//! Fallback texts for fields whose template fails or whose text is refused, so that the notification is still sent.
+//! Substitute texts for fields whose template fails or whose text the service refuses, so that the notification is
+//! still sent.
 
 use std::fmt::Write as _;
 
@@ -8,13 +9,13 @@ use crate::{
     template::TemplateError,
 };
 
-/// Alerts that a fallback text lists.
+/// The maximum number of alerts that a substitute text lists.
 const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
-/// Annotations that say in a sentence what is wrong.
+/// The annotations that describe an alert in a sentence, in order of preference.
 const SENTENCES: [&str; 3] = ["summary", "description", "message"];
-/// Fields that neither say what is wrong nor add somebody who is told. A service may refuse any of them, so the last
-/// form has none.
+/// The fields that neither describe the problem nor add a recipient. A service may refuse any of them, so they are left
+/// empty in the plainest form, [`Form::Subject`].
 const DISPENSABLE: [&str; 22] = [
     "actions",
     "author_icon",
@@ -40,21 +41,21 @@ const DISPENSABLE: [&str; 22] = [
     "username",
 ];
 
-/// The kind of text that replaces a field.
+/// The kind of text that replaces a field when its template fails or the service refuses the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fallback {
     /// One line that names the group.
     Subject,
-    /// A line for each alert, then the fault.
+    /// One line for each alert, followed by the reason for the substitution.
     Alerts,
-    /// The field is left empty.
+    /// An empty text if the template fails. A plainer [`Form`] keeps the configured text.
     Nothing,
-    /// As `Nothing`, and [`Form::Subject`] leaves the field empty too.
+    /// An empty text, both if the template fails and in [`Form::Subject`].
     Dispensable,
 }
 
 impl Fallback {
-    /// What suits a field of this name.
+    /// Returns the kind of substitute for the field named `field`.
     #[must_use]
     pub fn of(field: &str) -> Self {
         match field {
@@ -65,7 +66,8 @@ impl Fallback {
         }
     }
 
-    /// The text that replaces the field in the notification's form, if any.
+    /// Returns the text that replaces the field in `notification.form`, or `None` if that form keeps the configured
+    /// text.
     #[must_use]
     pub fn in_form(self, notification: &Notification) -> Option<String> {
         match (self, notification.form) {
@@ -77,7 +79,7 @@ impl Fallback {
         }
     }
 
-    /// Records the template error for the log and the decision log.
+    /// Records the template `error` as a degradation of `notification`, and logs it the first time.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
         let fault = format!("the template of {integration} {field} fails: {error}");
         let is_new = notification.faults.note(Degradation::Template, fault);
@@ -87,7 +89,7 @@ impl Fallback {
         }
     }
 
-    /// Records what the message lacks if this text is its only list of alerts.
+    /// Records in `notification` which alerts this substitute omits. Call it if no other field lists the alerts.
     pub fn note_cut(self, notification: &Notification) {
         match (self, notification.form) {
             (Fallback::Alerts, Form::Subject) => notification.note_shortened(),
@@ -96,7 +98,7 @@ impl Fallback {
         }
     }
 
-    /// The fallback text, which names `field` and `error`.
+    /// Returns the text that replaces `field` after its template has failed with `error`.
     #[must_use]
     pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
         match self {
@@ -107,7 +109,7 @@ impl Fallback {
     }
 }
 
-/// `[FIRING:2] DiskFull eu-1`.
+/// Returns one line with the group's status and label values, such as `[FIRING:2] DiskFull eu-1`.
 #[must_use]
 pub fn subject(notification: &Notification) -> String {
     let firing = notification.alerts.iter().filter(|alert| !alert.resolved_at(notification.now)).count();

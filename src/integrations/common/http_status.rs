@@ -11,27 +11,28 @@ use crate::{
     net::http_client::{ErrorKind, HttpError, Response},
 };
 
-/// Bytes of a response body that an error message includes.
+/// The maximum number of bytes of a response body that an error message quotes.
 const DETAIL_BYTES_MAX: usize = 8 << 10;
-/// A longer `Retry-After` is capped at this.
+/// The cap on the wait that a `Retry-After` header can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 
-/// The shortest wait after a 429. Vendors count in whole seconds, from a start that we do not know.
+/// The minimum wait after a 429. Vendors count in whole seconds, from a starting point that the client does not know.
 const RATE_LIMIT_WAIT_MIN: Duration = Duration::from_secs(2);
 
-/// The standard check: 2xx is success; 429, 5xx and `retry_codes` may be tried again, all else is final. A 429 that is
-/// not among `retry_codes` counts as a failure at once.
+/// Checks the status of `response`. 2xx is success. 429, 5xx and `retry_codes` are retried, and any other status is
+/// not. A 429 that is not in `retry_codes` counts as a failed notification although it is retried.
 ///
 /// # Errors
-/// `unexpected status code N: <body>`.
+/// The status is not 2xx (`unexpected status code N: <body>`), or a redirect has lost the message.
 pub fn check(response: &Response, retry_codes: &[u16], now: Time) -> Result<(), NotifyError> {
     check_with(response, retry_codes, now, |_| String::new())
 }
 
-/// As [`check`]; `detail` extracts the vendor's error message. If it finds none, the body is quoted.
+/// Like [`check`], but `detail` extracts the vendor's error message from the response. If that is empty, the body is
+/// quoted.
 ///
 /// # Errors
-/// `unexpected status code N`, and `: <detail>` if there is any.
+/// The status is not 2xx (`unexpected status code N: <detail>`), or a redirect has lost the message.
 pub fn check_with(
     response: &Response,
     retry_codes: &[u16],
@@ -64,7 +65,8 @@ pub fn check_with(
     })
 }
 
-/// The status with the vendor's reason, or with the body if the reason is empty.
+/// Returns the error message for an unexpected status. It quotes the vendor's `reason`, or the body if `reason` is
+/// empty.
 #[must_use]
 pub fn unexpected_status(response: &Response, reason: &str) -> String {
     let status = response.status;
@@ -74,19 +76,20 @@ pub fn unexpected_status(response: &Response, reason: &str) -> String {
     }
 }
 
-/// A gateway in front of a service does not put its reason where the service does.
+/// Returns `reason`, or the response body if `reason` is empty, truncated for an error message. The body is needed
+/// because a gateway in front of a service does not use the service's error format.
 #[must_use]
 pub fn reason_or_body(response: &Response, reason: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
     shortened(if reason.is_empty() { &body } else { reason }).to_owned()
 }
 
-/// Truncates to [`DETAIL_BYTES_MAX`].
+/// Truncates `detail` to [`DETAIL_BYTES_MAX`] bytes.
 fn shortened(detail: &str) -> &str {
     detail.get(..detail.floor_char_boundary(DETAIL_BYTES_MAX)).unwrap_or_default()
 }
 
-/// The status is 2xx, but the body rejects the message. Not retried.
+/// Returns the error for a response that rejects the message in its body, despite a 2xx status. It is not retried.
 #[must_use]
 pub fn refused(message: &str) -> NotifyError {
     NotifyError {
@@ -101,13 +104,13 @@ pub fn refused(message: &str) -> NotifyError {
     }
 }
 
-/// As [`refused`], and the text may be the cause.
+/// Like [`refused`], but marks the message's content as a possible cause, so that the message is resent as plain text.
 #[must_use]
 pub fn refused_content(message: &str) -> NotifyError {
     NotifyError { may_be_content: true, ..refused(message) }
 }
 
-/// The status is 2xx, but the body cannot be parsed. Retried.
+/// Returns the error for a 2xx response whose body cannot be parsed. It is retried.
 #[must_use]
 pub fn unreadable(message: &str) -> NotifyError {
     NotifyError {
@@ -122,7 +125,8 @@ pub fn unreadable(message: &str) -> NotifyError {
     }
 }
 
-/// `Retry-After`: seconds, or a date.
+/// Returns the wait that the `Retry-After` header asks for, in seconds or as a date. `None` if the header is missing,
+/// invalid or in the past.
 #[must_use]
 pub fn retry_after(response: &Response, now: Time) -> Option<Duration> {
     let text = response.headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
@@ -133,7 +137,7 @@ pub fn retry_after(response: &Response, now: Time) -> Option<Duration> {
     Some(wait.min(RETRY_AFTER_MAX))
 }
 
-/// There is no response. Retried unless the URL is invalid.
+/// Converts the error of a request that got no response. It is retried unless the URL is invalid.
 #[must_use]
 pub fn no_answer(error: HttpError) -> NotifyError {
     NotifyError {
@@ -148,7 +152,7 @@ pub fn no_answer(error: HttpError) -> NotifyError {
     }
 }
 
-/// A permanent error before anything was sent, such as a failing template or a missing URL.
+/// Returns a permanent error for a failure before anything was sent, such as a failing template or a missing URL.
 #[must_use]
 pub fn unsendable(message: impl Into<String>) -> NotifyError {
     NotifyError {

@@ -1,4 +1,4 @@
-//! How an integration's settings take values from `global`.
+//! Helpers with which an integration's settings inherit values from the `global` section.
 
 use std::path::Path;
 
@@ -11,16 +11,17 @@ use crate::{
     },
 };
 
-/// What all integrations inherit from.
+/// The values that every integration inherits, whatever its own keys in `global` are.
 pub struct Shared<'a> {
-    /// `global.http_config`, its paths resolved.
+    /// `global.http_config`, with its file paths already resolved.
     pub http: &'a Http,
     /// The folder of the configuration file.
     pub dir: &'a Path,
 }
 
 impl Shared<'_> {
-    /// Resolves the paths of the integration's own `http_config`, or gives it the global one as a whole.
+    /// Resolves the file paths in the integration's `own` `http_config`. If it has none, it gets a copy of the global
+    /// one. The two are never merged.
     pub fn inherit_http(&self, own: &mut Option<Box<Http>>) {
         match own {
             Some(own) => own.join_paths(self.dir),
@@ -29,7 +30,7 @@ impl Shared<'_> {
     }
 }
 
-/// Fails with the message `missing` if neither URL is given.
+/// Sets `own` to the `global` URL if it is unset. Fails with the message `missing` if both are unset.
 pub fn inherit_url(own: &mut Option<HttpUrl>, global: &Option<HttpUrl>, missing: &str) -> Result<(), Stop> {
     if own.is_none() {
         own.clone_from(global);
@@ -37,7 +38,8 @@ pub fn inherit_url(own: &mut Option<HttpUrl>, global: &Option<HttpUrl>, missing:
     required_as(FaultKind::NoGlobal, own.is_some(), missing)
 }
 
-/// As [`inherit_url`], for addresses to which paths are appended; the global one gets its slash as well.
+/// Like [`inherit_url`], for a base URL to which paths are appended. Adds a trailing slash to `own`, and also to
+/// `global` if that is inherited.
 pub fn inherit_base(own: &mut Option<HttpUrl>, global: &mut Option<HttpUrl>, missing: &str) -> Result<(), Stop> {
     if own.is_none()
         && let Some(global) = global
@@ -52,15 +54,16 @@ pub fn inherit_base(own: &mut Option<HttpUrl>, global: &mut Option<HttpUrl>, mis
     Ok(())
 }
 
-/// Takes the global text if the own one is empty.
+/// Sets `own` to the `global` text if it is empty.
 pub fn inherit_text(own: &mut String, global: &String) {
     if own.is_empty() {
         own.clone_from(global);
     }
 }
 
-/// A secret as a pair of inline value and file. An own secret in either form excludes both global ones: otherwise
-/// notifications could go to another account. Returns whether there is a secret now.
+/// Inherits a secret, which is a pair of inline value and file name, from `global`. Returns whether `own` has a secret
+/// afterwards. If either half of `own` is set, nothing is inherited, because notifications could otherwise go to
+/// another account.
 pub fn inherit_secret(own: (&mut SecretText, &mut String), global: (&SecretText, &String)) -> bool {
     let (secret, file) = own;
     let (global_secret, global_file) = global;

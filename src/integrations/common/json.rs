@@ -1,5 +1,5 @@
-//! Writing JSON as Go's encoder does, straight into one buffer: fields in the order they are written, HTML-safe
-//! escapes, a newline at the end (tests/alertmanager/receivers.md).
+//! Writes JSON as Go's encoder does, directly into one buffer: with the fields in the order of writing, HTML-safe
+//! escapes and a final newline (tests/alertmanager/receivers.md).
 //!
 //! ```ignore
 //! let mut out = String::new();
@@ -12,7 +12,7 @@
 //! object.end();
 //! ```
 //!
-//! An object or array that is dropped is closed.
+//! Dropping an object or array writes its closing bracket.
 
 use std::fmt::Write as _;
 
@@ -34,7 +34,7 @@ pub fn array(out: &mut String) -> Array<'_> {
     Array { out, first: true }
 }
 
-/// The body of a request: what `write` writes, and the newline that Go's encoder puts at the end.
+/// Returns a request body with the output of `write`, followed by the newline that Go's encoder appends.
 pub fn body(capacity: usize, write: impl FnOnce(&mut String)) -> String {
     let mut out = String::with_capacity(capacity);
     write(&mut out);
@@ -42,24 +42,24 @@ pub fn body(capacity: usize, write: impl FnOnce(&mut String)) -> String {
     out
 }
 
-/// As [`body`], where writing can fail.
+/// Like [`body`], for a `write` that can fail.
 ///
 /// # Errors
-/// Those of `write`.
+/// Returns the error of `write`.
 pub fn try_body<E>(capacity: usize, write: impl FnOnce(&mut String) -> Result<(), E>) -> Result<String, E> {
     let mut written = Ok(());
     let body = body(capacity, |out| written = write(out));
     written.map(|()| body)
 }
 
-/// An open object. Values of any other kind are written after [`Object::key`].
+/// A JSON object that is being written. For a type of value without a method of its own, use [`Object::key`].
 pub struct Object<'a> {
     out: &'a mut String,
     first: bool,
 }
 
 impl Object<'_> {
-    /// Writes the name; the value is for the caller to write, once.
+    /// Writes the key `name`, and returns the buffer. The caller must then write exactly one value to it.
     pub fn key(&mut self, name: &str) -> &mut String {
         self.out.push_str(if std::mem::replace(&mut self.first, false) { "\"" } else { ",\"" });
         push_inner(self.out, name);
@@ -71,7 +71,7 @@ impl Object<'_> {
         push_text(self.key(name), value);
     }
 
-    /// Go's `omitempty`.
+    /// Writes a string field unless `value` is empty, like Go's `omitempty`.
     pub fn text_unless_empty(&mut self, name: &str, value: &str) {
         if !value.is_empty() {
             self.text(name, value);
@@ -104,7 +104,7 @@ impl Object<'_> {
         array(self.key(name))
     }
 
-    /// Closes it, as dropping does; reads better at the end of a function.
+    /// Closes the object. It does the same as dropping, but is more explicit.
     pub fn end(self) {}
 }
 
@@ -114,14 +114,14 @@ impl Drop for Object<'_> {
     }
 }
 
-/// An open array.
+/// A JSON array that is being written.
 pub struct Array<'a> {
     out: &'a mut String,
     first: bool,
 }
 
 impl Array<'_> {
-    /// The place of the next element, for the caller to write, once.
+    /// Starts the next element, and returns the buffer. The caller must then write exactly one value to it.
     pub fn element(&mut self) -> &mut String {
         separate(self.out, &mut self.first);
         self.out
@@ -135,7 +135,7 @@ impl Array<'_> {
         object(self.element())
     }
 
-    /// Closes it, as dropping does.
+    /// Closes the array. It does the same as dropping.
     pub fn end(self) {}
 }
 
@@ -151,7 +151,7 @@ fn separate(out: &mut String, first: &mut bool) {
     }
 }
 
-/// An object of texts, in the order given.
+/// Writes `pairs` to `out` as a JSON object of strings, in the given order.
 pub fn push_pairs<'p>(out: &mut String, pairs: impl Iterator<Item = (&'p str, &'p str)>) {
     let mut object = object(out);
     for (name, value) in pairs {
@@ -159,10 +159,10 @@ pub fn push_pairs<'p>(out: &mut String, pairs: impl Iterator<Item = (&'p str, &'
     }
 }
 
-/// A free-form value; keys of maps sorted, of a repeated key the last entry.
+/// Writes `value` to `out` as JSON. The keys of maps are sorted, and the last entry of a repeated key wins.
 ///
 /// # Errors
-/// A number that JSON does not have.
+/// `value` contains NaN or an infinity, which JSON cannot represent.
 pub fn push_payload(out: &mut String, value: &Payload) -> Result<(), String> {
     let written = match value {
         Payload::Null => out.write_str("null"),

@@ -6,21 +6,21 @@ use super::{
 };
 use crate::template::html_escaped;
 
-/// Marks a truncation.
+/// The ellipsis that is appended to a truncated text.
 const MARK: &str = "…";
 
-/// How long a text may be.
+/// The maximum length of a text, in the unit that the vendor counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Limit {
-    /// Code points.
+    /// A number of Unicode code points.
     Runes(usize),
     Bytes(usize),
-    /// Bytes within the quotes of a JSON string.
+    /// A number of bytes after JSON escaping, without the enclosing quotes.
     JsonBytes(usize),
-    /// Visible code points: tags do not count, and an entity counts as one.
+    /// A number of visible code points in HTML. Tags do not count, and an entity counts as one.
     Html(usize),
-    /// As `Html`, but only `&lt;`, `&gt;`, `&amp;`, `&quot;` and numeric entities are one character, and in malformed
-    /// markup everything counts. `bytes` limits the text with its markup.
+    /// Like `Html`, but counted as Telegram does. Only `&lt;`, `&gt;`, `&amp;`, `&quot;` and numeric entities count as
+    /// one character, and in malformed markup every character counts. `bytes` limits the text including its markup.
     StrictHtml {
         runes: usize,
         bytes: usize,
@@ -38,7 +38,7 @@ impl Limit {
         limit
     }
 
-    /// No more of a text is worth trying.
+    /// Returns an estimate of the most bytes that a text within this limit has. Longer texts are not worth trying.
     #[must_use]
     pub fn bytes_max(self) -> usize {
         match self {
@@ -70,7 +70,7 @@ impl Limit {
         }
     }
 
-    /// Truncates and appends `…`, never inside a character or tag.
+    /// Truncates `text` to this limit and appends `…`. It never cuts inside a character or tag.
     #[must_use]
     pub fn cut(self, text: &str) -> String {
         match self {
@@ -85,14 +85,14 @@ impl Limit {
                 };
                 let longest = |text: &str| largest(runes, |limit| attempt(text, limit));
 
-                // The first tag alone may be too long.
+                // If the first tag alone is too long, the markup is stripped.
                 let found = longest(text).or_else(|| longest(&html_escaped(&without_markup(text))));
                 found.map(|(cut, _)| cut).unwrap_or_default()
             }
         }
     }
 
-    /// The limit that remains after `text`.
+    /// Returns what is left of this limit after `text` has been counted against it.
     #[must_use]
     pub fn beside(self, text: &str) -> Self {
         let left = self.limit().saturating_sub(self.length(text));
@@ -122,7 +122,8 @@ fn cut_json(text: &str, limit: usize) -> String {
     text.to_owned() + MARK
 }
 
-/// Binary search for the largest count from 1 to `most` for which `fits` returns a value. Returns value and count.
+/// Finds, by binary search, the largest count in `1..=most` for which `fits` returns a value. Returns that value and
+/// the count, or `None` if no count fits.
 pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let mut few = 1;
     let mut many = most;
@@ -141,7 +142,8 @@ pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, 
     found
 }
 
-/// As [`largest`], for a count that is probably small. It tries none that is more than four times too large.
+/// Like [`largest`], for a result that is probably small. It starts at 16, and never tries a count more than four times
+/// too large after that.
 pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let mut counts =
         std::iter::successors(Some(16_usize), |count| count.checked_mul(4)).take_while(|count| *count < most);
@@ -149,7 +151,7 @@ pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Opti
     largest(too_large.map_or(most, |count| count - 1), fits)
 }
 
-/// A tag, an entity, or a character.
+/// One token of HTML: a tag, an entity or a single character.
 struct Piece<'t>(&'t str);
 
 impl<'t> Piece<'t> {
@@ -157,7 +159,7 @@ impl<'t> Piece<'t> {
         self.0.len() > 1 && self.0.starts_with('<')
     }
 
-    /// `b` of `<b>`, `/b` of `</b>`.
+    /// Returns the tag's name, such as `b` for `<b>` and `/b` for `</b>`. `None` if this piece is not a tag.
     fn tag(&self) -> Option<&'t str> {
         let inside = self.0.strip_prefix('<')?.strip_suffix('>')?;
         inside.split(|c: char| c.is_whitespace()).next()
@@ -183,7 +185,8 @@ fn pieces(text: &str) -> impl Iterator<Item = Piece<'_>> {
     })
 }
 
-/// Visible code points; `None` if there is a comment, a stray `<` or tags that do not pair up.
+/// Returns the number of visible code points in the HTML `text`, or `None` if it has a comment, a stray `<` or
+/// unbalanced tags.
 fn strict_length(text: &str) -> Option<usize> {
     let mut length = 0;
     let mut open = Vec::<&str>::new();
@@ -207,7 +210,7 @@ fn strict_length(text: &str) -> Option<usize> {
     open.is_empty().then_some(length)
 }
 
-/// The character of a numeric entity, or of one of the four names that Telegram knows.
+/// Decodes a numeric entity, or one of the four named entities that Telegram knows. Returns `None` for anything else.
 fn decoded(entity: &str) -> Option<char> {
     match entity.strip_prefix('&')?.strip_suffix(';')? {
         "lt" => Some('<'),
@@ -223,7 +226,7 @@ fn decoded(entity: &str) -> Option<char> {
     }
 }
 
-/// What a reader sees of HTML.
+/// Returns the visible text of HTML, with the tags removed and the entities decoded.
 #[must_use]
 pub fn without_markup(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -236,7 +239,8 @@ pub fn without_markup(text: &str) -> String {
     out
 }
 
-/// The HTML with as many links as have `bytes` in their start tags. Of the others only the words stay.
+/// Returns `html` with only as many links as fit a budget of `bytes` for their start tags. The other links are replaced
+/// by their text.
 #[must_use]
 pub fn with_links_within(html: &str, mut bytes: usize) -> String {
     let mut out = String::with_capacity(html.len());
@@ -257,7 +261,7 @@ pub fn with_links_within(html: &str, mut bytes: usize) -> String {
     out
 }
 
-/// As [`without_markup`], but keeps line breaks, and writes links as `text (url)`.
+/// Like [`without_markup`], but keeps line breaks, and writes links as `text (url)`.
 #[must_use]
 pub fn plain_text(html: &str) -> String {
     let mut out = String::with_capacity(html.len());
@@ -275,7 +279,7 @@ pub fn plain_text(html: &str) -> String {
     out
 }
 
-/// Open tags are closed.
+/// Truncates the HTML `text` to `limit` visible characters, including the ellipsis, and closes the tags that are open.
 fn cut_html(text: &str, limit: usize) -> String {
     let mut out = String::new();
     let mut seen = 0;

@@ -1,5 +1,5 @@
 //! Escapes mentions and links in labels and annotations, so that an alert cannot notify a whole channel or show a
-//! misleading link. Applies only to the default templates.
+//! misleading link. Only the built-in templates and substitute texts get the escaped values.
 
 use crate::{
     alert::{Alert, Labels},
@@ -7,14 +7,15 @@ use crate::{
     template::url_length,
 };
 
-/// Invisible, and breaks up the markup.
+/// An invisible character that is inserted into markup to disable it.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
-/// Only so many URLs of one value are looked at, which keeps the time linear.
+/// The maximum number of URLs that are recognised in one value. The limit keeps the running time linear.
 const URLS_MAX: usize = 32;
 /// Mentions that notify a whole channel.
 const MENTIONS: [&str; 4] = ["all", "channel", "everyone", "here"];
 
-/// The notification with markup escaped; `None` if it has none.
+/// Returns a copy of `notification` with the markup in its labels and annotations escaped, or `None` if they contain no
+/// markup.
 #[must_use]
 pub fn escaped(notification: &Notification) -> Option<Notification> {
     let sets = |alert: &'_ Alert| [alert.labels.clone(), alert.annotations.clone()];
@@ -50,7 +51,7 @@ fn escape_text(text: &str) -> String {
     let mut done = 0;
     for at in places(text) {
         out.push_str(text.get(done..at).unwrap_or_default());
-        // A space would end a link that is written out.
+        // A zero-width space would break a bare URL, so an `@` in a URL is percent-encoded instead.
         if out.ends_with('@') && urls.iter().any(|url| url.contains(&at)) {
             out.pop();
             out.push_str("%40");
@@ -63,7 +64,8 @@ fn escape_text(text: &str) -> String {
     out + text.get(done..).unwrap_or_default()
 }
 
-/// Offsets after the first character of `<!channel>`, `<@U1>`, `<http://…|…>`, `](http://…)` and `@everyone`.
+/// Returns the offset after the first character of each mention or link in `text`. It finds `<!channel>`, `<@U1>`,
+/// `<http://…|…>`, `](http://…)` and `@everyone`.
 fn places(text: &str) -> impl Iterator<Item = usize> {
     text.char_indices().filter_map(move |(at, c)| {
         let rest = text.get(at + 1..)?;

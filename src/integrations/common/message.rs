@@ -1,5 +1,5 @@
-//! The generic message: what a webhook without a `payload` sends (tests/alertmanager/receivers.md).
-//! Written field by field into one buffer; nothing is copied first.
+//! Writes the generic JSON message, which a webhook without a `payload` sends (tests/alertmanager/receivers.md). The
+//! fields are written directly into one buffer, without intermediate copies.
 
 use std::{borrow::Cow, ops::Range, sync::Arc};
 
@@ -16,15 +16,15 @@ use crate::{
 
 const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// The message about the first `max_alerts` alerts (all if 0), as a request body. What is cut counts as
-/// truncated. The common labels are those of the alerts that are left, and the status is that of all.
+/// Returns the generic webhook message for the first `max_alerts` alerts, or for all if it is 0. The others are counted
+/// in `truncatedAlerts`. The common labels are those of the remaining alerts, but the status is that of all.
 #[must_use]
 pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> String {
     generic_listing(notification, max_alerts, usize::MAX, version, &[])
 }
 
-/// As [`generic`], but `alerts` holds only the first `listed`; the other fields still cover all. `metadata` is added as
-/// an object unless it is empty.
+/// Like [`generic`], but the field `alerts` has at most `listed` alerts, which does not affect the other fields.
+/// `metadata` is added as an object unless it is empty.
 #[must_use]
 pub fn generic_listing(
     notification: &Notification,
@@ -75,7 +75,8 @@ fn read_ahead(alerts: &[Alert]) {
     std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
 }
 
-/// The notification as templates see it: with its first `max_alerts` alerts (all if 0). Notes the others as cut.
+/// Returns `notification` with only its first `max_alerts` alerts, or all if it is 0, for use in templates. Records the
+/// other alerts as cut.
 #[must_use]
 pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notification> {
     match first_alerts(&notification.alerts, max_alerts) {
@@ -89,7 +90,7 @@ pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notifi
     }
 }
 
-/// The alerts that are kept, and how many are not.
+/// Returns the first `max` alerts, or all if `max` is 0, and the number of alerts that are left out.
 fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
     match usize::try_from(max) {
         Ok(max) if max > 0 && max < alerts.len() => (alerts.get(..max).unwrap_or(alerts), alerts.len() - max),
@@ -97,7 +98,7 @@ fn first_alerts(alerts: &[Alert], max: u64) -> (&[Alert], usize) {
     }
 }
 
-/// A generous estimate of the alert's size in bytes, so that the buffer need not grow.
+/// Returns a generous estimate of the alert's size in JSON, in bytes, so that the buffer need not grow.
 fn size_of(alert: &Alert) -> usize {
     const FRAME: usize = 224;
     const QUOTES: usize = 8;
@@ -106,8 +107,8 @@ fn size_of(alert: &Alert) -> usize {
     FRAME + pairs(&alert.labels) + pairs(&alert.annotations) + alert.generator_url.len() * 9 / 8
 }
 
-/// Writes alerts in sequence. Alerts of one rule share label names, URL and often the start time, so those parts are
-/// copied from the previous alert.
+/// Writes a sequence of alerts as JSON. The alerts of one rule share their label names, URL and often the start time,
+/// so the JSON of those parts is reused from the previous alert.
 #[derive(Default)]
 struct AlertWriter<'a> {
     labels: Pairs<'a>,
@@ -115,7 +116,7 @@ struct AlertWriter<'a> {
     origin: Option<Origin<'a>>,
 }
 
-/// The times and URL of the previous alert, and their range in the output.
+/// The times and generator URL of the previous alert, and the byte range of their JSON in the output.
 struct Origin<'a> {
     zones: Zones,
     starts_at: Time,
@@ -165,11 +166,11 @@ impl<'a> AlertWriter<'a> {
     }
 }
 
-/// Writes sets of labels that mostly have the same names.
+/// Writes label sets as JSON objects, and reuses the escaped names while consecutive sets have the same names.
 #[derive(Default)]
 struct Pairs<'a> {
     known: Option<&'a Labels>,
-    /// The JSON before each value: the end of the previous value, and the name.
+    /// For each label, the JSON that precedes its value: the closing quote of the previous value, and the label's name.
     heads: Vec<String>,
 }
 
@@ -185,7 +186,7 @@ impl<'a> Pairs<'a> {
             self.heads = labels.names().enumerate().map(|(place, name)| head(place, name)).collect();
         }
 
-        // Checked together: single values are mostly too short for the vectorised scan.
+        // All values are checked at once, because most single values are too short for the vectorised scan.
         let is_plain = json::is_plain(labels.joined_values().as_bytes());
         for (head, value) in self.heads.iter().zip(labels.values()) {
             out.push_str(head);
@@ -219,7 +220,8 @@ fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
     push_text(out, std::str::from_utf8(&fingerprint.digits()).unwrap_or_default());
 }
 
-/// The pairs that all alerts have in common. A missing name equals an empty value, as in Go's maps.
+/// Writes the labels or annotations that all `alerts` have in common. `of` selects which of the two. A missing name
+/// equals an empty value, as in Go's maps.
 fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Labels) {
     let Some((first, others)) = alerts.split_first() else {
         out.push_str("{}");
@@ -247,7 +249,7 @@ mod tests {
     use super::*;
     use crate::{alert::Interner, integrations::Reason};
 
-    /// Alerts of one rule share names and link.
+    /// Builds an alert whose label names and URL are interned in `texts`, as for the alerts of one rule.
     fn alert(texts: &mut Interner, labels: &[(&str, &str)], url: &str, ends_at: Option<&str>) -> Alert {
         let at = |text: &str| text.parse().unwrap();
         Alert {

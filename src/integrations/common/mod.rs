@@ -1,4 +1,4 @@
-//! What integrations share: inheritance from `global`, rendering, length limits, JSON, and HTTP requests.
+//! The code that integrations share: inheritance from `global`, rendering, length limits, JSON and HTTP requests.
 
 pub mod address;
 pub mod choice;

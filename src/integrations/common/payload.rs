@@ -1,17 +1,18 @@
-//! Free-form payloads: a YAML value from the configuration whose texts are templates
-//! (tests/alertmanager/receivers.md; also PagerDuty `details` and Jira `fields`).
+//! Renders free-form payloads, which are YAML values from the configuration whose strings are templates. They are a
+//! webhook's `payload`, PagerDuty's `details` and Jira's `fields` (tests/alertmanager/receivers.md).
 //!
-//! A rendered text is read as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
-//! structure. What such a text holds is final: it comes from alerts, and is never taken for a template again.
+//! A rendered string is parsed as YAML, so that `{{ .Alerts | len }}` becomes a number and the output of `toJson` a
+//! structure. The strings inside that result come from alerts, so they are never rendered as templates again.
 
 use std::collections::HashSet;
 
 use crate::go::yaml::{self, Payload, emit::Doc};
 
-/// Renders every key and text of `value`. Entries whose key is not a string are dropped, as in Alertmanager.
+/// Renders every key and string of `value` with `render_text`. Entries whose key is not a string are dropped, as in
+/// Alertmanager.
 ///
 /// # Errors
-/// The first error of `render_text`.
+/// Returns the first error of `render_text`.
 pub fn render<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
     Ok(match value {
         Doc::Text(source) => read(render_text(source)?),
@@ -31,8 +32,8 @@ pub fn render<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<Strin
     })
 }
 
-/// The value that a rendered text stands for; itself, if it is blank, no YAML or a YAML string.
-/// A JSON string loses its quotes: that is how a template asks for the text `15129` rather than the number.
+/// Parses the rendered `text` as YAML. It stays a string if it is blank, invalid YAML or a YAML string, or if parsing
+/// would lose data. A JSON string is unquoted, which lets a template ask for the string `15129` rather than the number.
 fn read(text: String) -> Payload {
     if is_plain_word(&text) || text.trim().is_empty() {
         return Payload::Text(text);
@@ -45,11 +46,11 @@ fn read(text: String) -> Payload {
     }
 }
 
-/// As [`render`], for the whole body of a request. A map stays one even if it repeats a key, since no receiver expects
-/// a text.
+/// Like [`render`], for the whole body of a request. Here a text that parses as a map becomes one even if it repeats a
+/// key, because no receiver expects a string as the body.
 ///
 /// # Errors
-/// The first error of `render_text`.
+/// Returns the first error of `render_text`.
 pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<String, E>) -> Result<Payload, E> {
     let Doc::Text(source) = value else { return render(value, render_text) };
 
@@ -60,8 +61,8 @@ pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<
     }
 }
 
-/// Lines such as `Host: a` for each alert are a map only by chance, which would keep one alert. A text with braces or a
-/// merge is meant to be a map.
+/// Whether `text` is prose that only happens to parse as the map `value`, such as one line `Host: a` for each alert.
+/// The map would keep only the last alert. A text with braces or a YAML merge key is meant to be a map.
 fn is_prose(text: &str, value: &Payload) -> bool {
     repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
 }
@@ -72,7 +73,7 @@ fn repeats_a_key(value: &Payload) -> bool {
     entries.iter().any(|(key, value)| !keys.insert(key) || repeats_a_key(value))
 }
 
-/// JSON lacks YAML's `.inf` and `.nan`.
+/// Whether `value` contains YAML's `.inf` or `.nan`, which JSON cannot represent.
 fn has_unwritable_number(value: &Payload) -> bool {
     match value {
         Payload::Float(number) => !number.is_finite(),
@@ -82,8 +83,8 @@ fn has_unwritable_number(value: &Payload) -> bool {
     }
 }
 
-/// Texts that obviously are strings are not worth a parser: words and spaces, beginning with a letter that
-/// begins no YAML keyword (y, n, t, f, o for yes, no, null, true, false, on, off).
+/// Whether `text` is obviously a YAML string, so that the parser can be skipped. Such a text has only words and spaces,
+/// and its first letter starts no YAML keyword (yes, no, null, true, false, on, off).
 fn is_plain_word(text: &str) -> bool {
     let starts_plainly = text.bytes().next().is_some_and(|b| b.is_ascii_alphabetic() && !b"yYnNtTfFoO".contains(&b));
     starts_plainly
@@ -97,7 +98,7 @@ mod tests {
     use super::*;
     use crate::integrations::common::json::push_payload;
 
-    /// Renders with templates that stand for themselves.
+    /// Renders `value` to JSON, with each template rendering to its own source.
     fn json_of(value: &Doc) -> String {
         let rendered = render(value, &mut |text: &str| Ok::<_, Infallible>(text.to_owned())).unwrap();
         let mut out = String::new();

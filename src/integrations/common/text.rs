@@ -1,17 +1,17 @@
-//! Cutting, quoting and hashing text as Alertmanager does (tests/alertmanager/receivers.md).
+//! Truncates, quotes and hashes text as Alertmanager does (tests/alertmanager/receivers.md).
 
 use sha2::{Digest as _, Sha256};
 
 const MARK: &str = "…";
 
-/// Identifies a group to the vendor: the SHA-256 of its key in lower-case hex.
+/// Returns the SHA-256 of `group_key` in lower-case hex, which identifies the group to a vendor.
 #[must_use]
 pub fn key_hash(group_key: &str) -> String {
     hex::encode(Sha256::digest(group_key.as_bytes()))
 }
 
-/// At most `limit` code points: the first `limit - 1` and a `…`, or the first `limit` if that is three or less.
-/// The second value says whether anything was cut.
+/// Truncates `text` to `limit` code points, of which the last is `…` unless `limit` is three or less. Also returns
+/// whether anything was cut.
 #[must_use]
 pub fn truncate_runes(text: &str, limit: usize) -> (String, bool) {
     let Some((end, _)) = text.char_indices().nth(limit) else {
@@ -25,8 +25,8 @@ pub fn truncate_runes(text: &str, limit: usize) -> (String, bool) {
     (text.get(..end).unwrap_or(text).to_owned() + MARK, true)
 }
 
-/// At most `limit` bytes: whole code points within `limit - 3` bytes and a `…`; with a limit below three, what fits
-/// without the mark. The second value says whether anything was cut.
+/// Truncates `text` to at most `limit` bytes at a character boundary. The result ends with `…` unless `limit` is less
+/// than the three bytes of that character. Also returns whether anything was cut.
 #[must_use]
 pub fn truncate_bytes(text: &str, limit: usize) -> (String, bool) {
     if text.len() <= limit {
@@ -41,7 +41,8 @@ pub fn truncate_bytes(text: &str, limit: usize) -> (String, bool) {
     (text.get(..end).unwrap_or("").to_owned() + mark, true)
 }
 
-/// Escapes what is special in a regular expression (Go's `regexp.QuoteMeta`): how receiver names are shown.
+/// Escapes the metacharacters of regular expressions, like Go's `regexp.QuoteMeta`. Messages show receiver names in
+/// this form.
 #[must_use]
 pub fn quote_meta(text: &str) -> std::borrow::Cow<'_, str> {
     let special = |c: char| r"\.+*?()|[]{}^$".contains(c);

@@ -75,7 +75,7 @@ impl Settings for DiscordConfig {
     }
 }
 
-/// One Discord channel.
+/// The notifier for one Discord channel.
 struct Discord {
     sender: Sender,
     config: DiscordConfig,
@@ -117,7 +117,7 @@ impl Discord {
     }
 }
 
-/// Only control characters and invalid percent-encoding are rejected.
+/// Whether `text` could be a URL. Only control characters and invalid percent-encoding are rejected.
 fn could_be_url(text: &str) -> bool {
     let encodes = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     !text.chars().any(|c| c.is_ascii_control()) && text.split('%').skip(1).all(encodes)

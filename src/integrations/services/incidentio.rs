@@ -1,4 +1,4 @@
-//! The incident.io integration: the generic message to an alert source (tests/alertmanager/receivers.md).
+//! The incident.io integration: posts the generic webhook message to an alert source (tests/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ use crate::{
     },
 };
 
-/// `version` of the message.
+/// The value of the message's `version` field.
 const MESSAGE_VERSION: &str = "1";
 const MESSAGE_BYTES_MAX: usize = 512 * 1024;
 const RETRY_CODES: &[u16] = &[429];
@@ -71,7 +71,7 @@ impl Settings for IncidentIoConfig {
     type Global = ();
 
     fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
-        // Alertmanager does not resolve the paths of this integration's own block.
+        // Alertmanager does not resolve the file paths in this integration's own `http_config`.
         self.http_config.get_or_insert_with(|| Box::new(shared.http.clone()));
         Ok(())
     }
@@ -98,12 +98,12 @@ impl Settings for IncidentIoConfig {
     }
 }
 
-/// One alert source of incident.io.
+/// The notifier for one alert source of incident.io.
 struct IncidentIo {
     sender: Sender,
     config: IncidentIoConfig,
     url: SecretSource,
-    /// `Bearer <token>`; `None` leaves authorization to `http_config`.
+    /// The header value `Bearer <token>`, or `None` if `http_config` provides the authorization.
     authorization: Option<HeaderValue>,
     token: Option<String>,
 }
@@ -135,7 +135,7 @@ impl IncidentIo {
         Ok(Receipt::default())
     }
 
-    /// A message that is too large keeps only its first alert.
+    /// Returns the request body. If it would be too large, it lists only the first alert.
     fn message(&self, notification: &Notification, metadata: &[(&str, String)]) -> String {
         let max_alerts = self.config.max_alerts;
         let listed = alerts_worth_writing(notification);
@@ -163,7 +163,8 @@ impl IncidentIo {
     }
 }
 
-/// The list ends with the alert that is certain to make the message too long.
+/// Returns the number of alerts to serialise: all, or as many as are certain to make the message too large. This avoids
+/// writing a huge message only to discard it.
 fn alerts_worth_writing(notification: &Notification) -> usize {
     let mut bytes = 0;
     for (index, alert) in notification.alerts.iter().enumerate() {
@@ -175,7 +176,8 @@ fn alerts_worth_writing(notification: &Notification) -> usize {
     notification.alerts.len()
 }
 
-/// The fields `message`, `error` and `errors` of an error response.
+/// Returns the joined fields `message`, `error` and `errors` of an error response, or its body if that is no JSON
+/// object.
 fn error_detail(response: &Response) -> String {
     let Ok(Value::Object(fields)) = serde_json::from_slice::<Value>(&response.body) else {
         return String::from_utf8_lossy(&response.body).into_owned();

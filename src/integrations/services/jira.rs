@@ -1,14 +1,14 @@
 //! The Jira integration: one issue for each group (tests/alertmanager/receivers.md).
 //!
-//! The issue carries the group's hash as a label, by which it is searched before anything is written:
-//! 1. `POST search` for an issue with that label that is open, or was closed less than `reopen_duration` ago.
-//! 2. None: a firing group gets one (`POST issue`), a resolved one needs none. Found: it is written anew
-//!    (`PUT issue/KEY`).
-//! 3. A found issue whose state does not fit is moved: `reopen_transition` or `resolve_transition` is looked up by its
-//!    name (`GET issue/KEY/transitions`) and made (`POST` there).
+//! The issue is labelled with the hash of the group key, and is looked up by that label before anything is written:
+//! 1. `POST search` looks for an issue with that label that is open, or was closed less than `reopen_duration` ago.
+//! 2. If there is one, it is updated (`PUT issue/KEY`). Otherwise a firing group gets a new issue (`POST issue`), and a
+//!    resolved group needs none.
+//! 3. If the found issue's state does not match the group's, `reopen_transition` or `resolve_transition` is looked up
+//!    by name (`GET issue/KEY/transitions`) and performed (`POST` to the same path).
 //!
-//! The search of Jira Cloud lags behind by seconds to minutes. So the key of an issue that was made here is kept, and
-//! the issue is asked for by it when the search finds none: the group must not get a second one.
+//! Jira Cloud's search lags behind by seconds to minutes. So the key of a created issue is stored in the receiver data,
+//! and the issue is fetched by that key when the search finds nothing. That prevents a second issue for the group.
 //!
 //! A call without a response is not retried: its effect is unknown until the search of the next flush.
 
@@ -60,12 +60,13 @@ use crate::{
 const SUMMARY_RUNES_MAX: usize = 255;
 const DESCRIPTION_RUNES_MAX: usize = 32767;
 const RETRY_CODES: &[u16] = &[429];
-/// Restricts who sees an issue, so no issue is written without it.
+/// The field that restricts who can see an issue. If it is configured, no issue is written without it.
 const SECURITY: &str = "security";
-/// The first three make an issue. A refused description is a matter for the plainer forms.
+/// The fields that are never dropped when Jira refuses them. The first three are mandatory. A refused description is
+/// handled by resending in a plainer form.
 const KEPT_FIELDS: [&str; 5] = ["project", "issuetype", "summary", "description", SECURITY];
 const DONE: &str = "done";
-/// What is kept of a group: the key of its issue.
+/// The key in a group's receiver data under which the key of its issue is stored.
 const ISSUE: &str = "issueKey";
 
 structure! {
@@ -107,7 +108,8 @@ structure! {
     }
 }
 
-/// A template, or a map of it and more. Keys that are not given keep what was there.
+/// A Jira text field, configured either as a template string or as a map with `template` and `enable_update`. Keys that
+/// are omitted keep their previous values.
 #[derive(Clone, Debug, Default)]
 pub struct JiraField(pub JiraText);
 
@@ -182,13 +184,13 @@ impl Settings for JiraConfig {
     }
 }
 
-/// One Jira project.
+/// The notifier for one Jira project.
 struct Jira {
     sender: Sender,
     config: JiraConfig,
     api_url: String,
     search_url: String,
-    /// Descriptions are documents, not texts.
+    /// Whether `api_url` is version 3 of the API, in which descriptions are JSON documents instead of strings.
     is_version_3: bool,
 }
 
@@ -233,17 +235,17 @@ struct Transition {
     name: String,
 }
 
-/// The body of a 400.
+/// The body of a response with status 400.
 #[derive(Default, Deserialize)]
 struct ErrorReply {
-    /// By the name of the field.
+    /// The errors, keyed by the name of the refused field.
     errors: BTreeMap<String, IgnoredAny>,
 }
 
-/// The JSON of each field of an issue.
+/// The fields of an issue by name, each as serialised JSON.
 type Fields<'a> = BTreeMap<&'a str, String>;
 
-/// The group as Jira sees it.
+/// The project, issue label and status of an alert group, by which its issue is found and transitioned.
 struct Group {
     project: String,
     label: String,
@@ -277,7 +279,7 @@ impl Jira {
             return Ok(Receipt { receiver_data: Some(receiver_data) });
         };
 
-        // The issue has a text that was accepted, and a plainer form would overwrite it.
+        // A plainer form does not update the texts, because it would overwrite texts that Jira has accepted.
         let updated = self.update(render, &group, &issue, notification.form == Form::Configured).await;
         let Some(transition) = self.due_transition(&group, &issue) else {
             return updated.map(|()| Receipt::default());
@@ -296,7 +298,8 @@ impl Jira {
         Ok(Receipt::default())
     }
 
-    /// The issue that was made for this group last, if it is still open.
+    /// Fetches the issue whose key is stored in `receiver_data`. Returns `None` unless it can be read and is still
+    /// open.
     async fn remembered(&self, receiver_data: &ReceiverData) -> Option<Issue> {
         let Some(ReceiverValue::Text(key)) = receiver_data.get(ISSUE) else { return None };
         let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
@@ -320,7 +323,7 @@ impl Jira {
         });
 
         let response = self.call(what, Method::POST, self.search_url.clone(), Some(body)).await?;
-        // Nothing was written so far.
+        // The search writes nothing, so its failure counts as not sent.
         let reply: SearchReply =
             read(what, &response).map_err(|error| NotifyError { progress: Progress::NotSent, ..error })?;
 
@@ -357,7 +360,7 @@ impl Jira {
         query
     }
 
-    /// Returns the key of the issue, if Jira says it.
+    /// Creates the issue. Returns its key, or an empty string if the response has none.
     async fn create(&self, render: &Render<'_>, group: &Group) -> Result<String, NotifyError> {
         let url = address::join(&self.api_url, "issue");
         let fields = self.fields(render, group, |_| true)?;
@@ -384,7 +387,8 @@ impl Jira {
         }
     }
 
-    /// Each project has its own priorities and fields. If Jira refuses some, the issue is written without them.
+    /// Creates or updates an issue with `fields`. If Jira refuses some optional fields, repeats the request without
+    /// them, because each project has its own priorities and fields.
     async fn write(
         &self,
         what: &str,
@@ -417,7 +421,8 @@ impl Jira {
         Ok(response)
     }
 
-    /// The name of the configured transition, if the issue's state does not fit the group's.
+    /// Returns the name of the configured transition that brings the state of `issue` in line with `group`. `None` if
+    /// the states match, or if no transition is configured.
     fn due_transition(&self, group: &Group, issue: &Issue) -> Option<&str> {
         let is_done = issue.status_category()? == DONE;
         let name = match (group.firing, is_done) {
@@ -442,7 +447,8 @@ impl Jira {
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
 
-    /// Configured `fields` override the generated ones.
+    /// Renders the fields of the issue. `written` says whether to include the summary and the description. The
+    /// configured `fields` override the generated ones.
     fn fields(
         &self,
         render: &Render<'_>,
@@ -503,7 +509,7 @@ impl Jira {
     }
 
     fn description(&self, render: &Render<'_>) -> Result<Option<String>, NotifyError> {
-        // In version 3 it has to be a JSON document, which a fallback text is not.
+        // In version 3 the description has to be a JSON document, which a substitute text is not.
         if self.is_version_3 && render.replaces_texts() {
             return Ok(None);
         }
@@ -534,7 +540,7 @@ impl Jira {
         address::join(&self.api_url, &format!("issue/{}{then}", address::escape_segment(&issue.key)))
     }
 
-    /// Makes one API call; `what` is the prefix of its error.
+    /// Makes one API call, and checks its status. `what` is the prefix of the error message.
     async fn call(
         &self,
         what: &str,
@@ -577,7 +583,7 @@ impl Issue {
     }
 }
 
-/// Jira Cloud has a different search endpoint, only in version 3.
+/// Returns the URL of the search endpoint. Jira Cloud has a different one, which exists only in version 3 of the API.
 fn search_url(api_url: &str, api_type: &str) -> String {
     let is_cloud = match api_type {
         "cloud" => true,
@@ -595,7 +601,7 @@ fn search_url(api_url: &str, api_type: &str) -> String {
     }
 }
 
-/// Whether neither a retry nor a plainer form would change Jira's answer.
+/// Whether Jira has refused the request in a way that neither a retry nor a resend as plain text would change.
 fn is_final_refusal(error: &NotifyError) -> bool {
     error.progress == Progress::Refused && !error.retry && !error.may_be_content
 }
@@ -614,7 +620,7 @@ fn issue_body(fields: &Fields<'_>) -> String {
     })
 }
 
-/// A document of version 3 with one paragraph.
+/// Wraps `text` in a JSON document with one paragraph, as version 3 of the API requires.
 fn document_of(text: &str) -> String {
     let paragraph = serde_json::json!({"type": "paragraph", "content": [{"type": "text", "text": text}]});
     serde_json::json!({"type": "doc", "version": 1, "content": [paragraph]}).to_string()
@@ -626,7 +632,7 @@ fn text(text: &str) -> String {
     out
 }
 
-/// `{"name":"value"}`.
+/// Returns the JSON object `{"<name>":"<value>"}`.
 fn named(name: &str, value: &str) -> String {
     let mut out = String::new();
     json::object(&mut out).text(name, value);

@@ -1,6 +1,7 @@
 //! The Mattermost integration: a message for an incoming webhook (tests/alertmanager/receivers.md).
 //!
-//! The text stands inside the one attachment that the flat keys make, or at the top when `attachments` are given.
+//! Without `attachments`, the text goes into one attachment that is built from the top-level keys. With `attachments`,
+//! it is the message's top-level text.
 
 use crate::{
     go::yaml::{
@@ -167,7 +168,7 @@ impl Settings for MattermostConfig {
     }
 }
 
-/// One Mattermost receiver.
+/// The notifier for one Mattermost webhook.
 struct Mattermost {
     sender: Sender,
     config: MattermostConfig,
@@ -187,7 +188,8 @@ impl Mattermost {
         let request = Request::post_json(url.clone(), self.message(render, &channel)?);
         let response = self.sender.exchange(request).await?;
 
-        // The webhook has a channel of its own. A 400 may be about the text, so the plainer forms are tried first.
+        // If a templated channel is refused, the message goes to the webhook's default channel. A 400 may also be about
+        // the text, so the plainer forms are tried first.
         let is_from_alerts = !channel.is_empty() && channel != self.config.channel;
         let may_be_channel = matches!(response.status, 403 | 404) || (response.status == 400 && render.is_last_form());
         if is_from_alerts && may_be_channel {
@@ -235,7 +237,7 @@ impl Mattermost {
     }
 }
 
-/// The attachment that the keys beside `attachments` make.
+/// Builds the default attachment from the top-level fields of `config`.
 fn flat_attachment(config: &MattermostConfig) -> MattermostAttachment {
     MattermostAttachment {
         fallback: config.fallback.clone(),
@@ -316,7 +318,8 @@ fn push_fields(
     Ok(())
 }
 
-/// Only urgent messages may be persistent, and standard ones cannot request an acknowledgement.
+/// Writes the message's `priority`, without the options that Mattermost would refuse. Only urgent messages may be
+/// persistent, and standard ones cannot request an acknowledgement.
 fn push_priority(render: &Render<'_>, priority: &MattermostPriority, root: &mut Object<'_>) -> Result<(), NotifyError> {
     if render.is_last_form() || render.text("priority", &priority.priority)?.is_empty() {
         return Ok(());

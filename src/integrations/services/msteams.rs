@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of connectors: a message card (tests/alertmanager/receivers.md).
+//! The Microsoft Teams integration for connectors: posts a message card (tests/alertmanager/receivers.md).
 
 use crate::{
     go::yaml::{
@@ -20,9 +20,9 @@ use crate::{
     },
 };
 
-/// Of the text, as it is written in the request. Connectors take 28 kB in all.
+/// The maximum size of the text after JSON escaping. Connectors accept 28 kB for the whole request.
 const TEXT_BYTES_MAX: usize = 20_000;
-/// A connector responds with 200 even if Teams fails, and reports the failure in the body.
+/// Phrases in a response body that indicate a failure. A connector responds with 200 even if Teams fails.
 const FAILURES: [&str; 2] = ["returned HTTP error", "delivery failed"];
 const RED: &str = "8C1A1A";
 const GREEN: &str = "2DC72D";
@@ -76,7 +76,7 @@ impl Settings for MsTeamsConfig {
     }
 }
 
-/// One connector of a Teams channel.
+/// The notifier for one connector of a Teams channel.
 struct MsTeams {
     sender: Sender,
     config: MsTeamsConfig,

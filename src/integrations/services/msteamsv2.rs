@@ -1,4 +1,4 @@
-//! The Microsoft Teams integration of workflows: an adaptive card (tests/alertmanager/receivers.md).
+//! The Microsoft Teams integration for workflows: posts an adaptive card (tests/alertmanager/receivers.md).
 
 use crate::{
     go::yaml::{
@@ -20,14 +20,14 @@ use crate::{
     },
 };
 
-/// Of the texts, as they are written in the request. A workflow answers 202 at once and fails afterwards: at 28 kB by
-/// its documentation, at 24 kB in practice.
+/// The maximum size of title and text together, after JSON escaping. A workflow answers 202 at once, and fails
+/// afterwards if the request is too large: at 28 kB by its documentation, and at 24 kB in practice.
 const TEXTS_BYTES_MAX: usize = 20_000;
 const TITLE_RUNES_MAX: usize = 1000;
 const CARD_TYPE: &str = "application/vnd.microsoft.card.adaptive";
 const CARD_SCHEMA: &str = "http://adaptivecards.io/schemas/adaptive-card.json";
 const CARD_VERSION: &str = "1.2";
-/// Names of colours in adaptive cards.
+/// The name of red in adaptive cards.
 const RED: &str = "Attention";
 const GREEN: &str = "Good";
 
@@ -81,7 +81,7 @@ impl Settings for MsTeamsV2Config {
     }
 }
 
-/// One workflow that posts to Teams.
+/// The notifier for one workflow that posts to Teams.
 struct MsTeamsV2 {
     sender: Sender,
     config: MsTeamsV2Config,

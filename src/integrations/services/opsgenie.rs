@@ -147,19 +147,19 @@ impl Settings for OpsGenieConfig {
     }
 }
 
-/// One OpsGenie account.
+/// The notifier for one OpsGenie account.
 struct OpsGenie {
     sender: Sender,
     config: OpsGenieConfig,
     api_url: String,
 }
 
-/// One call of the API.
+/// One request to the OpsGenie API.
 struct Call {
     method: Method,
-    /// Below the configured address.
+    /// The path relative to `api_url`.
     path: String,
-    /// The path names an alert that exists, by its alias.
+    /// Whether the path identifies an existing alert by its alias.
     by_alias: bool,
     body: String,
 }
@@ -171,12 +171,13 @@ impl OpsGenie {
         outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
     }
 
-    /// Everything is rendered before anything is sent.
+    /// Makes all API calls for `notification`. All of them are rendered before the first is sent.
     async fn send_all(&self, render: &mut Render<'_>, notification: &Notification) -> Result<(), NotifyError> {
         let calls = self.calls(render, notification)?;
         let key = render.secret("api_key", &self.config.api_key.source(&self.config.api_key_file)).await?;
 
-        // A new alert has its texts from the creation, and is closed later only if this notification succeeds.
+        // A failed update must not fail the notification of a new alert. The alert already got its texts when it was
+        // created, and it is closed later only if this notification succeeds.
         let is_new = notification.reason == Reason::FirstNotification && self.config.send_resolved;
 
         for call in calls {
@@ -249,7 +250,7 @@ impl OpsGenie {
         })
     }
 
-    /// The common labels, and the configured details over them.
+    /// Writes `details`: the common labels, overridden by the configured details.
     fn write_details(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let mut details: std::collections::BTreeMap<&str, String> =
             render.common_labels().iter().map(|(name, value)| (name, value.to_owned())).collect();
@@ -302,7 +303,8 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// Part of the notification has arrived, even if this call was not sent.
+/// Adjusts the `error` of an update that follows the alert's creation. Part of the notification has been delivered by
+/// then, so the attempt must not be reported as not sent.
 fn after_creation(error: NotifyError) -> NotifyError {
     match error.progress {
         Progress::NotSent => NotifyError { progress: Progress::Ambiguous, ..error },
@@ -310,7 +312,8 @@ fn after_creation(error: NotifyError) -> NotifyError {
     }
 }
 
-/// Rendered; one without a name or a known type is dropped, and `teams` stands for a comma list of names.
+/// Renders the responder `configured`, and appends it to `out`. It is dropped if it has no name or no known type. The
+/// type `teams` expands to one responder for each name in a comma-separated list.
 fn add_responders(
     render: &Render<'_>,
     configured: &OpsGenieResponder,
@@ -353,7 +356,7 @@ fn add_responders(
     Ok(())
 }
 
-/// The pieces of a comma list: the whole is trimmed, empty pieces are dropped, spaces inside are kept.
+/// Splits a comma-separated `list`, and drops empty items. Only the whole list is trimmed, not its items.
 fn pieces(list: &str) -> impl Iterator<Item = &str> {
     list.trim().split(',').filter(|piece| !piece.is_empty())
 }

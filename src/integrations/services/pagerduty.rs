@@ -1,7 +1,7 @@
 //! The PagerDuty integration: an event to trigger or resolve an incident (tests/alertmanager/receivers.md).
 //!
-//! A service key selects API v1, whose address is fixed; otherwise the routing key goes to v2 at the configured
-//! address. Both name the incident by the hash of the group key.
+//! A service key selects API v1, whose URL is fixed. Otherwise the routing key is sent to API v2 at the configured URL.
+//! Both identify the incident by the hash of the group key.
 
 use std::collections::BTreeMap;
 
@@ -38,17 +38,17 @@ use crate::{
 };
 
 const V1_URL: &str = "https://events.pagerduty.com/generic/2010-04-15/create_event.json";
-/// Larger events are refused by the API.
+/// The maximum size of an event that the API accepts.
 const EVENT_BYTES_MAX: usize = 512_000;
 const SUMMARY_RUNES_MAX: usize = 1024;
-/// Events with any other are refused.
+/// The severities that the API accepts, the most urgent first.
 const SEVERITIES: [&str; 4] = ["critical", "error", "warning", "info"];
-/// An event without a source is refused.
+/// The source that is sent if the configured one renders empty. The API refuses an event without a source.
 const NO_SOURCE: &str = "Alertmanager";
 const DETAILS_DROPPED: &str =
     "Custom details have been removed because the original event exceeds the maximum size of 512KB";
 
-/// What PagerDuty's `details` are completed with.
+/// The entries that are added to `details` unless the configuration sets them.
 const DEFAULT_DETAILS: [(&str, &str); 4] = [
     ("firing", "{{ .Alerts.Firing | toJson }}"),
     ("resolved", "{{ .Alerts.Resolved | toJson }}"),
@@ -151,13 +151,13 @@ impl Settings for PagerDutyConfig {
     }
 }
 
-/// One PagerDuty service.
+/// The notifier for one PagerDuty service.
 struct PagerDuty {
     sender: Sender,
     config: PagerDutyConfig,
 }
 
-/// The fields that both API versions have.
+/// The fields of an event that both API versions have.
 struct Event {
     key: String,
     incident: String,
@@ -225,7 +225,7 @@ impl PagerDuty {
         })
     }
 
-    /// One value that is too large drops all of them.
+    /// Renders `details`. If one value is too large, a notice replaces all of them.
     fn details(&self, render: &Render<'_>) -> Result<Payload, NotifyError> {
         let mut details = Vec::new();
         for (name, value) in &self.config.details {
@@ -261,7 +261,8 @@ impl PagerDuty {
         })
     }
 
-    /// The API also refuses an empty severity, which a common label gives for a group with several.
+    /// Renders the severity, and falls back to `error` if it is empty or invalid. The API refuses an empty severity,
+    /// which a template gives if it reads the common label of a group with mixed severities.
     fn severity(&self, render: &Render<'_>) -> Result<&'static str, NotifyError> {
         let source = &self.config.severity;
         if !source.is_empty() && render.text("severity", source)?.trim().is_empty() {
@@ -270,7 +271,7 @@ impl PagerDuty {
         Ok(render.choice("severity", source, &SEVERITIES)?.unwrap_or("error"))
     }
 
-    /// Those whose source is empty are left out.
+    /// Writes the configured images, except those whose `src` renders empty.
     fn write_images(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let mut images = Vec::new();
         for image in &self.config.images {
@@ -292,7 +293,7 @@ impl PagerDuty {
         Ok(())
     }
 
-    /// Links with an empty `href` are left out.
+    /// Writes the configured links, except those whose `href` renders empty.
     fn write_links(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let mut links = Vec::new();
         for link in &self.config.links {
@@ -336,7 +337,7 @@ fn dropped_details(render: &Render<'_>) -> Payload {
 }
 
 impl Event {
-    /// The event as `write` writes it; if that is too large, without its details.
+    /// Serialises the event with `write`. If the result is too large, serialises it again without its details.
     fn within_limit(
         mut self,
         render: &Render<'_>,
@@ -359,7 +360,7 @@ impl Event {
             root.text("event_type", self.action);
             root.text_unless_empty("description", &self.summary);
 
-            // Alertmanager writes v1 and v2 from one structure, in which these two always show.
+            // Alertmanager serialises v1 and v2 from one struct, so its v1 events always have these two v2 fields.
             root.text("event_action", "");
             root.null("payload");
             if self.action == "trigger" {
@@ -383,7 +384,8 @@ async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> R
     Ok(key)
 }
 
-/// The reason in a response of JSON. A wrong key is refused in plain text.
+/// Returns the reason from a JSON error response. It is empty for any other body, such as the plain text with which a
+/// wrong key is refused.
 fn error_detail(response: &Response) -> String {
     #[derive(Deserialize)]
     struct ErrorBody {

@@ -1,4 +1,4 @@
-//! The Pushover integration: everything in the query of one request to a fixed address
+//! The Pushover integration: sends all fields in the query string of one request to a fixed URL
 //! (tests/alertmanager/receivers.md).
 
 use http::{HeaderMap, HeaderValue, Method, header};
@@ -37,7 +37,7 @@ const URL_RUNES_MAX: usize = 512;
 const URL_TITLE_RUNES_MAX: usize = 100;
 const PRIORITIES: [&str; 5] = ["2", "1", "0", "-1", "-2"];
 const URL_TOO_LONG: u16 = 414;
-/// The API refuses an empty message.
+/// The text that replaces an empty message, which the API refuses.
 const NO_MESSAGE: &str = "(no details)";
 
 structure! {
@@ -86,7 +86,7 @@ impl Settings for PushoverConfig {
     }
 }
 
-/// One Pushover user or group.
+/// The notifier for one Pushover user or group.
 struct Pushover {
     sender: Sender,
     config: PushoverConfig,
@@ -112,7 +112,7 @@ impl Pushover {
         Ok(Receipt::default())
     }
 
-    /// The parameters as a form body, for when non-ASCII text makes the URL too long.
+    /// Returns the request with `query` as a form body. It is used when non-ASCII text makes the URL too long.
     fn form(&self, query: String) -> Request {
         let form = HeaderValue::from_static("application/x-www-form-urlencoded");
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, form)]);
@@ -133,7 +133,7 @@ impl Pushover {
         }
     }
 
-    /// Parameters in order of their names.
+    /// Renders the query string, with the parameters sorted by name.
     async fn query(&self, render: &mut Render<'_>) -> Result<String, NotifyError> {
         let config = &self.config;
         let user = render.secret("user_key", &config.user_key.source(&config.user_key_file)).await?;

@@ -35,7 +35,7 @@ const POST_PATH: &str = "/api/v1/chat.postMessage";
 const AUTH_TOKEN: HeaderName = HeaderName::from_static("x-auth-token");
 const USER_ID: HeaderName = HeaderName::from_static("x-user-id");
 const TITLE_RUNES_MAX: usize = 1024;
-/// The server's `Message_MaxAllowedSize`, unless somebody has changed it.
+/// The maximum length of a text. It is the default of the server's `Message_MaxAllowedSize`.
 const TEXT_RUNES_MAX: usize = 5000;
 
 structure! {
@@ -152,7 +152,7 @@ impl Settings for RocketChatConfig {
     }
 }
 
-/// One Rocket.Chat receiver.
+/// The notifier for one entry of `rocketchat_configs`.
 struct RocketChat {
     sender: Sender,
     config: RocketChatConfig,
@@ -162,7 +162,7 @@ struct RocketChat {
     secrets: [String; 2],
 }
 
-/// The response body.
+/// The JSON body of Rocket.Chat's response.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -238,7 +238,7 @@ impl RocketChat {
     }
 }
 
-/// Whatever type is configured, Rocket.Chat gets a button that opens no view and posts nothing.
+/// Writes `action` as a button that opens no web view and posts nothing to the chat, whatever type is configured.
 fn push_action(render: &Render<'_>, action: &RocketChatAction, mut out: Object<'_>) -> Result<(), NotifyError> {
     out.text("type", "button");
     out.text_unless_empty("text", &render.text("action text", &action.text)?);
@@ -249,7 +249,7 @@ fn push_action(render: &Render<'_>, action: &RocketChatAction, mut out: Object<'
     Ok(())
 }
 
-/// A good status is not enough: errors come with 200 as well.
+/// Checks the body of `response`, because Rocket.Chat also reports errors with status 200.
 fn check_response(response: &Response) -> Result<(), NotifyError> {
     match serde_json::from_slice::<Reply>(&response.body) {
         Ok(reply) if reply.success => Ok(()),

@@ -42,16 +42,16 @@ use crate::{
     },
 };
 
-/// Only messages that were posted here can be edited or replied to.
+/// The URL of Slack's `chat.postMessage`. Only messages that were posted through it can be edited or replied to.
 const POST_URL: &str = "https://slack.com/api/chat.postMessage";
 const UPDATE_URL: &str = "https://slack.com/api/chat.update";
 const TITLE_RUNES_MAX: usize = 1024;
-/// Which parts of the attachment are marked up, unless configured.
+/// The default of `mrkdwn_in`: the parts of the attachment in which Slack interprets markup.
 const MARKED_UP: [&str; 3] = ["fallback", "pretext", "text"];
-/// Keys of the log entry's receiver data.
+/// The keys in a group's receiver data for the timestamp and the channel of its first message.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
-/// Errors which say that the first message can no longer be edited or replied to.
+/// The error codes that mean that the group's first message can no longer be edited or replied to.
 const MESSAGE_LOST: [&str; 6] = [
     "message_not_found",
     "thread_not_found",
@@ -61,20 +61,20 @@ const MESSAGE_LOST: [&str; 6] = [
     "channel_not_found",
 ];
 
-/// Errors of an incoming webhook which say that it cannot post to the channel that the message names.
+/// The error codes with which an incoming webhook refuses the channel that the message names.
 const BAD_CHANNEL: [&str; 4] =
     ["channel_not_found", "user_not_found", "channel_is_archived", "posting_to_general_channel_denied"];
 
-/// The documented limit of a message's texts.
+/// The maximum length of a message's texts, according to Slack's documentation.
 const TEXT_RUNES_MAX: usize = 40_000;
-/// The limit for a second try when Slack still finds the message too long.
+/// The maximum length of the texts in a second request, after Slack has refused the first as too long.
 const SHORT_RUNES_MAX: usize = 3_000;
-/// Errors that are retried.
+/// The error codes after which the attempt is retried.
 const TRANSIENT: [&str; 6] =
     ["ratelimited", "rate_limited", "internal_error", "fatal_error", "service_unavailable", "request_timeout"];
-/// Errors that the text may have caused, beside [`TOO_LONG`].
+/// The error codes, besides [`TOO_LONG`], that the message's text may have caused.
 const BAD_CONTENT: [&str; 2] = ["invalid_arguments", "no_text"];
-/// Errors which mean that the message is too long.
+/// The error codes that mean that the message is too long.
 const TOO_LONG: [&str; 3] = ["msg_too_long", "invalid_attachments", "msg_blocks_too_long"];
 
 structure! {
@@ -134,7 +134,7 @@ impl SlackConfig {
             .map_err(|stop| stop.at_key("http_config.authorization"))
     }
 
-    /// An app's token becomes the `authorization` of the `http_config`, and messages go to the app's URL.
+    /// Makes the app token the `authorization` of the `http_config`, and `app_url` the URL to which messages are sent.
     fn use_app_token(&mut self, shared: &Shared<'_>) -> Result<(), Stop> {
         let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
         required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
@@ -188,7 +188,7 @@ impl SlackAction {
             return required(!self.name.is_empty(), "missing name or url in Slack action configuration");
         }
 
-        // A link has none of a button's parts.
+        // An action with a URL is a link, to which the fields of an interactive button do not apply.
         self.name.clear();
         self.value.clear();
         self.confirm = None;
@@ -296,26 +296,27 @@ impl Settings for SlackConfig {
     }
 }
 
-/// One Slack receiver.
+/// The notifier for one entry of `slack_configs`.
 struct Slack {
     sender: Sender,
     config: SlackConfig,
     url: SecretSource,
 }
 
-/// It is short, because peers learn of the delivery only afterwards.
+/// The timeout for marking the previous incident's message as resolved. It is short, because the peers learn of the new
+/// message's delivery only afterwards.
 const PREVIOUS_EDIT_MAX: Duration = Duration::from_secs(3);
-/// Slack takes about one message a second in a channel.
+/// The pause before that edit is retried. Slack accepts about one message a second in a channel.
 const PREVIOUS_EDIT_PAUSE: Duration = Duration::from_secs(1);
 
-/// The first message of a group.
+/// Identifies the first Slack message of a group, which later notifications edit or reply to.
 #[derive(Clone, Copy)]
 struct FirstMessage<'a> {
     thread: &'a str,
     channel: &'a str,
 }
 
-/// Where a notification goes.
+/// Whether a notification is posted as a new message, as an edit of the group's first message, or in its thread.
 #[derive(Clone, Copy)]
 enum Target<'a> {
     New,
@@ -333,13 +334,13 @@ struct Reply {
     channel: String,
 }
 
-/// Why a message was not taken.
+/// The error for a message that Slack did not accept, classified by what can be done about it.
 struct Refusal {
     error: NotifyError,
-    /// The group's first message can no longer be edited or replied to.
+    /// Whether the group's first message can no longer be edited or replied to.
     is_first_lost: bool,
     is_too_long: bool,
-    /// The channel that the message names cannot be posted to.
+    /// Whether Slack cannot post to the channel that the message names.
     is_of_channel: bool,
 }
 
@@ -378,8 +379,8 @@ impl Slack {
         Ok(Receipt { receiver_data: Some(receiver_data) })
     }
 
-    /// The message or thread of the previous incident must not go on saying "firing". The new one is delivered, so a
-    /// second failure is only logged.
+    /// Updates the message or thread of the group's previous incident, so that it no longer shows as firing. A failure
+    /// is retried once and then only logged, because the new incident's message has been delivered.
     async fn resolve_previous(&self, notification: &Notification) {
         let Some(first) = FirstMessage::of(&notification.receiver_data) else { return };
         let mut ends = Notification {
@@ -416,7 +417,8 @@ impl Slack {
         );
     }
 
-    /// The edit comes first: a retry can repeat it unnoticed, but not a reply.
+    /// Edits the group's `first` message, replies in its thread, or both, as configured. The edit comes first, because
+    /// a retry can repeat an edit unnoticed, but not a reply.
     async fn update(&self, render: &mut Render<'_>, first: FirstMessage<'_>) -> Result<(), Refusal> {
         if self.config.update_message {
             self.post_or_shorten(render, Target::Edit(first)).await?;
@@ -450,7 +452,7 @@ impl Slack {
             Target::New | Target::Thread(_) => render.url("api_url", &self.url).await?,
         };
 
-        // An incoming webhook has a channel of its own.
+        // An incoming webhook has a default channel, so it can do without the configured one.
         let is_webhook = matches!(target, Target::New) && !self.config.has_token() && !url.contains("chat.postMessage");
         let channel = match target {
             Target::Edit(first) | Target::Thread(first) => Ok(first.channel.to_owned()),
@@ -557,7 +559,7 @@ impl Slack {
         Ok(())
     }
 
-    /// A good status is not enough: errors come with 200 as well.
+    /// Checks the status and the body of `response`, because Slack also reports errors with status 200.
     fn check_response(&self, response: &Response) -> Result<Reply, Refusal> {
         if let Err(error) = http_status::check(response, &[429], self.sender.now()) {
             return Err(Refusal::of(error, &String::from_utf8_lossy(&response.body)));
@@ -615,7 +617,7 @@ impl<'a> FirstMessage<'a> {
 }
 
 impl Refusal {
-    /// `answer` is what Slack has said: an error code, or a body that may hold one.
+    /// Classifies `error` by `answer`, which is Slack's error code or a response body that may contain one.
     fn of(error: NotifyError, answer: &str) -> Self {
         let names = |codes: &[&str]| codes.iter().any(|code| answer.contains(code));
         Refusal { error, is_first_lost: false, is_too_long: names(&TOO_LONG), is_of_channel: names(&BAD_CHANNEL) }

@@ -39,8 +39,8 @@ use crate::{
 
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
-/// Telegram refuses about 9,500 bytes of entities (<https://github.com/tdlib/telegram-bot-api/issues/165>). The rest is
-/// left for bold text and the like.
+/// The maximum total size of the link tags in a message. Telegram refuses about 9,500 bytes of entities
+/// (<https://github.com/tdlib/telegram-bot-api/issues/165>). The rest is left for bold text and the like.
 const LINK_BYTES_MAX: usize = 8500;
 
 structure! {
@@ -121,7 +121,7 @@ impl Settings for TelegramConfig {
     }
 }
 
-/// One chat.
+/// The notifier for one Telegram chat.
 struct Telegram {
     sender: Sender,
     config: TelegramConfig,
@@ -141,20 +141,20 @@ struct Reply {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ReplyParameters {
-    /// Seconds.
+    /// The number of seconds to wait before the next request.
     retry_after: u32,
-    /// The group was upgraded to a supergroup with this id.
+    /// The chat's new id, if the group has been upgraded to a supergroup.
     migrate_to_chat_id: Option<i64>,
 }
 
-/// Changed for a second request if the chat has moved.
+/// The variable fields of a `sendMessage` request. If the chat has moved, `chat_id` is changed for a second request.
 struct Message {
     chat_id: i64,
     parse_mode: String,
     text: String,
 }
 
-/// Why it was not taken.
+/// The error for a message that Telegram did not accept, and the chat's new id if it has moved.
 struct Refusal {
     error: NotifyError,
     moved_to: Option<i64>,
@@ -229,7 +229,7 @@ impl Telegram {
         text.parse().map_err(|_| unusable(&"it does not hold a chat's number"))
     }
 
-    /// All values are texts.
+    /// Returns the JSON body for `message`. All values are strings, including numbers and booleans.
     fn body(&self, message: &Message) -> String {
         let config = &self.config;
         json::body(message.text.len() + 256, |out| {
@@ -262,7 +262,7 @@ impl Telegram {
 
         let parameters = reply.parameters.unwrap_or_default();
         let wait = Duration::from_secs(parameters.retry_after.into());
-        // Flood control is recognised by its wait, whatever the code.
+        // A response with `retry_after` is Telegram's flood control, whatever its error code is.
         let code = if wait.is_zero() { u16::try_from(reply.error_code).unwrap_or_default() } else { 429 };
 
         let refused = http_status::refused(&match reply.description.as_str() {

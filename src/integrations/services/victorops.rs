@@ -32,11 +32,11 @@ use crate::{
 };
 
 const STATE_RUNES_MAX: usize = 20_480;
-/// Message types that a firing group may have; any other counts as the last.
+/// The message types that are valid for a firing group. Any other value is replaced by `CRITICAL`.
 const FIRING: [&str; 3] = ["INFO", "WARNING", "CRITICAL"];
 const RESOLVED: &str = "RECOVERY";
 
-/// Keys that VictorOps' messages have anyway.
+/// The fixed fields of a VictorOps message, which `custom_fields` may not use.
 const RESERVED_KEYS: [&str; 7] = [
     "routing_key",
     "message_type",
@@ -119,7 +119,7 @@ impl Settings for VictorOpsConfig {
     }
 }
 
-/// One VictorOps account and route.
+/// The notifier for one VictorOps account and routing key.
 struct VictorOps {
     sender: Sender,
     config: VictorOpsConfig,

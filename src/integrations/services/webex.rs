@@ -71,7 +71,7 @@ impl Settings for WebexConfig {
     }
 }
 
-/// One Webex room.
+/// The notifier for one Webex room.
 struct Webex {
     sender: Sender,
     config: WebexConfig,

@@ -1,5 +1,4 @@
-//! The webhook integration: the generic message, or a payload of the operator's own, by POST
-//! (tests/alertmanager/receivers.md).
+//! The webhook integration: posts the generic message, or a user-defined `payload` (tests/alertmanager/receivers.md).
 
 use crate::{
     alert::Alert,
@@ -28,7 +27,7 @@ use crate::{
     },
 };
 
-/// `version` of the message.
+/// The value of the message's `version` field.
 const MESSAGE_VERSION: &str = "4";
 
 structure! {
@@ -83,7 +82,7 @@ impl Settings for WebhookConfig {
     }
 }
 
-/// One webhook.
+/// The notifier for one webhook.
 struct Webhook {
     sender: Sender,
     config: WebhookConfig,
@@ -98,8 +97,11 @@ impl Webhook {
         self.post(&mut render, notification, cut_firing).await.map_err(|error| render.hide(error))
     }
 
-    /// A template may take the status "firing" to mean that there is a firing alert. So a `payload` always gets
-    /// `cut_firing`, and the URL gets it if it fails without.
+    /// Renders the URL and the body, and sends the request.
+    ///
+    /// `cut_firing` is the first firing alert if `max_alerts` has removed all firing ones. A template may assume that
+    /// the status "firing" implies a firing alert. So a `payload` always sees that alert, and the URL's template sees
+    /// it if it fails without it.
     async fn post(
         &self,
         render: &mut Render<'_>,
@@ -138,7 +140,8 @@ impl Webhook {
     }
 }
 
-/// The first firing alert, if the `kept` ones are all resolved, and whether the last notification had it.
+/// Returns the first firing alert if it is not among the first `kept` alerts, and whether the previous notification
+/// listed it as firing.
 fn cut_firing(notification: &Notification, kept: usize) -> Option<(&Alert, bool)> {
     let (place, alert) =
         notification.alerts.iter().enumerate().find(|(_, alert)| !alert.resolved_at(notification.now))?;

@@ -1,8 +1,8 @@
-//! The WeChat Work integration: a token for the corporation's secret, then the message with it
-//! (tests/alertmanager/receivers.md).
+//! The WeChat Work integration: exchanges the corporation's secret for an access token, and sends the message with that
+//! token (tests/alertmanager/receivers.md).
 //!
-//! The token is kept as long as it is good, for the corporation and secret it was given for: both are templates
-//! and may differ from one notification to the next.
+//! The token is cached until it expires, together with its corporation id and secret. Both are templates, so they may
+//! differ from one notification to the next.
 
 use std::time::Duration;
 
@@ -43,16 +43,16 @@ use crate::{
     },
 };
 
-/// The service refuses longer ones, or cuts them itself.
+/// The maximum size of a message. The service refuses or truncates longer ones.
 const MESSAGE_BYTES_MAX: usize = 2048;
 const TOKEN_LIFE: Duration = Duration::from_hours(2);
 /// Error codes for an invalid or expired token.
 const TOKEN_INVALID: i64 = 40014;
 const TOKEN_EXPIRED: i64 = 42001;
-/// "Busy, try again".
+/// The error code for "busy, try again".
 const BUSY: i64 = -1;
 const WRONG_SECRET: i64 = 40001;
-/// Illegal characters, an invalid parameter, an empty text, and one that is too long.
+/// The error codes for illegal characters, an invalid parameter, an empty text, and a text that is too long.
 const BAD_CONTENT: [i64; 4] = [40033, 40058, 44004, 45002];
 
 structure! {
@@ -138,7 +138,7 @@ impl Settings for WeChatConfig {
     }
 }
 
-/// One WeChat corporation.
+/// The notifier for one WeChat corporation.
 struct WeChat {
     sender: Sender,
     clock: Clock,
@@ -155,7 +155,7 @@ struct Token {
     good_until: Instant,
 }
 
-/// The response body of both calls.
+/// The response body of both `gettoken` and `message/send`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {
@@ -195,12 +195,12 @@ impl WeChat {
         }
 
         let error = refusal(&reply);
-        // A new token that is said to be invalid will not become valid by asking again.
+        // If a token that was just fetched is invalid, a retry would not get a valid one.
         let retry = error.retry || code == TOKEN_EXPIRED || (token_is_bad && !is_new);
         Err(NotifyError { retry, may_be_content: BAD_CONTENT.contains(&code), ..error })
     }
 
-    /// A valid token, and whether it was just fetched.
+    /// Returns a valid access token, from the cache if possible, and whether it was just fetched.
     async fn token(&self, corporation: String, secret: String) -> Result<(String, bool), NotifyError> {
         let mut kept = self.token.lock().await;
         let now = self.clock.monotonic();
@@ -218,7 +218,7 @@ impl WeChat {
         Ok((text, true))
     }
 
-    /// The status is not looked at: what counts is the token.
+    /// Requests a new access token. The call succeeds if the response has a token, whatever its HTTP status is.
     async fn fetch_token(&self, corporation: &str, secret: &str) -> Result<String, NotifyError> {
         let query = Serializer::new(String::new())
             .append_pair("corpid", corporation)
@@ -226,12 +226,12 @@ impl WeChat {
             .finish();
         let url = format!("{}gettoken?{query}", self.api_url);
 
-        // Nothing of the message has left, whatever becomes of this call.
+        // The message itself has not been sent yet, however this call fails.
         let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
         let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
         let reply: Reply = serde_json::from_slice(&response.body).map_err(|error| {
             let status = response.status;
-            // The body of a success may hold a token, which is not yet known as a secret.
+            // The body of a successful response may contain a token, which is not yet registered for redaction.
             let reason = if status < 300 { error.to_string() } else { http_status::reason_or_body(&response, "") };
             http_status::unsendable(format!("could not read the answer to gettoken (status {status}): {reason}"))
         })?;
@@ -271,7 +271,7 @@ impl WeChat {
         })
     }
 
-    /// A template that fails costs the message only if the others name nobody.
+    /// Writes the recipient fields. A failing template fails the message only if the other fields name no recipient.
     fn write_recipients(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let recipients = [
             ("touser", render.text("to_user", &self.config.to_user)),

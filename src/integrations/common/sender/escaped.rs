@@ -1,13 +1,14 @@
-//! Finds a text in an error page that has escaped it for HTML or JSON. Servers differ in which characters they escape,
-//! and how, so each character may stand in any of its forms.
+//! Finds and replaces a secret in an error response that has escaped it for HTML or JSON. Servers differ in which
+//! characters they escape and how, so each character is matched both literally and in each of its escaped forms.
 
 const HTML: [(&str, char); 5] = [("&amp;", '&'), ("&lt;", '<'), ("&gt;", '>'), ("&quot;", '"'), ("&apos;", '\'')];
 const JSON: [(&str, char); 5] = [(r"\/", '/'), (r#"\""#, '"'), (r"\\", '\\'), (r"\n", '\n'), (r"\t", '\t')];
 
-/// Reads the escape at the start of a text. Returns the character for which it stands, and the rest of the text.
+/// A function that decodes the escape sequence at the start of a text. It returns the character and the rest of the
+/// text.
 type Unescape = fn(&str) -> Option<(char, &str)>;
 
-/// Replaces each occurrence of `wanted`, which must not be empty.
+/// Replaces each literal or escaped occurrence of `wanted` in `page` with `replacement`. `wanted` must not be empty.
 pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     let mut replaced = String::with_capacity(page.len());
     let mut rest = page;
@@ -23,7 +24,7 @@ pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     replaced
 }
 
-/// The rest of `text`, if it begins with `wanted`.
+/// Returns the rest of `text` if it begins with `wanted`, in literal or escaped form.
 fn strip<'t>(text: &'t str, wanted: &str, unescape: Unescape) -> Option<&'t str> {
     wanted.chars().try_fold(text, |text, wanted| match unescape(text) {
         Some((found, rest)) if found == wanted => Some(rest),

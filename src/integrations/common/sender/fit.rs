@@ -16,19 +16,20 @@ use crate::{
 };
 
 impl Render<'_> {
-    /// The text, shortened if it does not fit. A chat's is taken for Markdown.
+    /// Renders `source`, the template of `field`, and shortens the result to `max_length`. The text is treated as
+    /// Markdown in chat integrations, and as plain text in the others.
     ///
     /// # Errors
-    /// As those of [`Render::text`].
+    /// Fails like [`Render::text`].
     pub fn fitted(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let syntax = if self.rules.escapes_markup { Syntax::Markdown } else { Syntax::Plain };
         self.fitted_as(syntax, field, source, room)
     }
 
-    /// As [`Render::fitted`], for another syntax. With [`Syntax::InlineHtml`] the values are escaped.
+    /// Like [`Render::fitted`], for a text in the given `syntax`. With [`Syntax::InlineHtml`], values are HTML-escaped.
     ///
     /// # Errors
-    /// As those of [`Render::text`].
+    /// Fails like [`Render::text`].
     pub fn fitted_as(&self, syntax: Syntax, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
         let is_html = syntax == Syntax::InlineHtml;
         let all = self.listing(field, source, is_html)?;
@@ -76,10 +77,10 @@ impl Render<'_> {
         Ok(shortened.unwrap_or_else(|| room.cut(&all.text)))
     }
 
-    /// Renders a field that lists the alerts. If a fallback stands in for it, records what that leaves out.
+    /// Renders a field that lists the alerts. If a substitute text replaces it, records which alerts that text omits.
     ///
     /// # Errors
-    /// As those of [`Render::text`].
+    /// Fails like [`Render::text`].
     pub fn listing(&self, field: &str, source: &str, is_html: bool) -> Result<Rendered, NotifyError> {
         if self.plainer(field, source).is_none()
             && let Ok(all) = self.execute(source, is_html, self.data_for(source, is_html), FIELD_BYTES_MAX)
@@ -91,8 +92,11 @@ impl Render<'_> {
         self.rendered(field, source, is_html, FIELD_BYTES_MAX)
     }
 
-    /// A text that picks an alert, as by `index .Alerts 0`, keeps its order, or it would not belong to its title. Such a
-    /// text is the same without the other alerts, or it fits in the other order.
+    /// Whether `source` should be rendered again with the new alerts first, before its `text` is truncated.
+    ///
+    /// A template that picks one alert, as by `index .Alerts 0`, keeps the original order, because its text would
+    /// otherwise not match its title. Such a template is recognised by giving the same text without the other alerts,
+    /// or by fitting `max_length` after the reordering.
     fn needs_new_first(&self, source: &str, is_html: bool, text: &str, room: Limit) -> bool {
         if self.notification.has_new_first() {
             return false;
@@ -138,19 +142,19 @@ impl Render<'_> {
         );
     }
 
-    /// The URL of the page with all alerts.
+    /// Returns the URL of the web page that lists all alerts of the receiver.
     fn alerts_url(&self) -> String {
         self.templates.text(ALERTS_URL, self.data()).unwrap_or_default()
     }
 
-    /// At most `limit` code points of the text.
+    /// Renders `source`, the template of `field`, and truncates the result to `limit` code points.
     ///
     /// # Errors
-    /// The template fails.
+    /// Fails like [`Render::text`].
     pub fn runes(&self, field: &str, source: &str, limit: usize) -> Result<String, NotifyError> {
         let text = self.text(field, source)?;
 
-        // The shipped titles list no alerts.
+        // The built-in titles list no alerts.
         let may_lose_alerts = !Limit::Runes(limit).holds(&text) && !self.templates.is_default(source);
         if may_lose_alerts {
             if self.needs_new_first(source, false, &text, Limit::Runes(limit)) {
@@ -161,7 +165,7 @@ impl Render<'_> {
         Ok(self.cut(field, &text, limit))
     }
 
-    /// At most `limit` code points of a text that is rendered already.
+    /// Truncates the already rendered `text` of `field` to `limit` code points, and logs a warning if it was longer.
     #[must_use]
     pub fn cut(&self, field: &str, text: &str, limit: usize) -> String {
         let (text, is_cut) = truncate_runes(text, limit);

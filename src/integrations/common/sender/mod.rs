@@ -7,7 +7,7 @@
 //! outcome.map_err(|error| render.hide(error))
 //! ```
 //!
-//! Errors name the integration's field, never its value. Vendors may echo a request in their response, so
+//! Errors name the integration's field, never its value. A vendor may echo the request in its response, so
 //! [`Render::hide`] redacts every secret that was read or that the HTTP client sent.
 
 mod escaped;
@@ -35,14 +35,14 @@ use crate::{
     template::{Data, Templates},
 };
 
-/// For integrations in which Alertmanager sends its HTTP library's `User-Agent`.
+/// The `User-Agent` of the integrations for which Alertmanager sends that of its HTTP library instead of its own.
 pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSION"));
-/// No service but a webhook takes a longer text, so rendering stops here.
+/// The number of bytes after which the rendering of a field stops. Only webhooks accept longer texts.
 pub const FIELD_BYTES_MAX: usize = 1 << 20;
-/// The page that has all alerts of a receiver.
+/// The template for the URL of the web page that lists all alerts of a receiver.
 pub const ALERTS_URL: &str = r#"{{ template "__alertmanagerURL" . }}"#;
 
-/// One integration's HTTP client, templates and clock.
+/// Sends the HTTP requests of one integration. It holds the integration's HTTP client, templates and clock.
 pub struct Sender {
     integration: &'static str,
     client: Client,
@@ -55,22 +55,22 @@ pub struct Sender {
     sent_secrets: Mutex<Vec<String>>,
 }
 
-/// Renders the templates of one integration for one notification, and knows the secrets that were used.
+/// Renders the templates of one integration for one notification, and collects the secrets to redact from errors.
 pub struct Render<'a> {
     integration: &'static str,
     rules: Rules,
     templates: &'a Templates,
     notification: &'a Notification,
-    /// Made when the first template is rendered: some integrations need none.
+    /// The template data. It is built lazily, because some integrations render no template.
     data: OnceLock<Data>,
-    /// For the default templates: with markup in labels escaped. `None`: the labels have no markup.
+    /// The data for the built-in templates, with the markup in labels escaped. `None` if the labels have no markup.
     escaped_data: OnceLock<Option<Data>>,
     is_offline: bool,
     secrets: Vec<String>,
     sent_secrets: &'a Mutex<Vec<String>>,
 }
 
-/// How an integration's fields are rendered; set by methods of [`Sender`].
+/// The options for rendering an integration's fields. The builder methods of [`Sender`] set them.
 #[derive(Clone, Copy, Default)]
 struct Rules {
     escapes_markup: bool,
@@ -80,16 +80,18 @@ struct Rules {
 }
 
 impl Sender {
+    /// Creates a sender with the integration's `http_config`, or with the default one if `http` is `None`.
+    ///
     /// # Errors
-    /// An `http_config` that cannot be used.
+    /// The `http_config` cannot be used.
     pub fn new(integration: &'static str, http: Option<&Http>, context: &BuildContext) -> Result<Self, BuildError> {
         Self::with_client(integration, &http_config(http.unwrap_or(&Http::initial())), context)
     }
 
-    /// For an integration that changes its `http_config`.
+    /// Like [`Sender::new`], for an integration that builds or modifies the [`HttpConfig`] itself.
     ///
     /// # Errors
-    /// As [`Sender::new`].
+    /// `http` cannot be used.
     pub fn with_client(
         integration: &'static str,
         http: &HttpConfig,
@@ -107,34 +109,34 @@ impl Sender {
         })
     }
 
-    /// The integration's own `timeout`, for each request.
+    /// Sets the integration's configured `timeout`, which applies to each request.
     #[must_use]
     pub fn with_timeout(self, timeout: Option<Duration>) -> Self {
         Sender { timeout, ..self }
     }
 
-    /// For chats: mentions and links in labels have no effect in the default templates.
+    /// Makes the built-in templates escape mentions and links in labels and annotations. Chat integrations use this.
     #[must_use]
     pub fn escaping_markup(mut self) -> Self {
         self.rules.escapes_markup = true;
         self
     }
 
-    /// For a service that can be told to ignore markup: `Form::Plain` keeps the configured texts.
+    /// Declares that the service can be told to ignore markup, so that `Form::Plain` keeps the configured texts.
     #[must_use]
     pub fn with_plain_mode(mut self) -> Self {
         self.rules.has_plain_mode = true;
         self
     }
 
-    /// Fields whose template error fails the notification. All others get a fallback text.
+    /// Sets the `fields` whose template errors fail the notification. All other fields get a substitute text instead.
     #[must_use]
     pub fn requiring(mut self, fields: &'static [&'static str]) -> Self {
         self.rules.required = fields;
         self
     }
 
-    /// The field that holds the one-line subject, if `Fallback::of` cannot tell by its name.
+    /// Names the `field` that holds the one-line subject, if `SubstituteText::of` does not recognise it by its name.
     #[must_use]
     pub fn with_subject(mut self, field: &'static str) -> Self {
         self.rules.subject = Some(field);
@@ -151,19 +153,19 @@ impl Sender {
         &self.templates
     }
 
-    /// Whether requests are only described.
+    /// Whether this is a dry run, in which requests are described instead of sent.
     #[must_use]
     pub fn is_dry_run(&self) -> bool {
         self.dry_run.is_some()
     }
 
-    /// See [`DryRun::offline`].
+    /// Whether this is a dry run that reads no secret files and looks up no credentials. See [`DryRun::offline`].
     #[must_use]
     pub fn is_offline(&self) -> bool {
         self.dry_run.as_ref().is_some_and(DryRun::is_offline)
     }
 
-    /// The texts of one notification.
+    /// Returns a renderer for the fields of `notification`.
     #[must_use]
     pub fn render<'a>(&'a self, notification: &'a Notification) -> Render<'a> {
         Render {
@@ -182,7 +184,7 @@ impl Sender {
     /// Sends the request and returns the response, whatever its status.
     ///
     /// # Errors
-    /// There is no response. Retried unless the URL is invalid.
+    /// The request got no response. It is retried unless the URL is invalid.
     pub async fn exchange(&self, request: Request) -> Result<Response, NotifyError> {
         let limit = request.timeout.or(self.timeout);
         let answer = self.client.send(Request { timeout: limit, ..request }).await;
@@ -201,10 +203,10 @@ impl Sender {
         })
     }
 
-    /// Sends, and applies the standard check.
+    /// Sends the request, and checks the response's status with [`http_status::check`].
     ///
     /// # Errors
-    /// No response, or a status other than 2xx.
+    /// The request got no response, or a status other than 2xx.
     pub async fn deliver(&self, request: Request, retry_codes: &[u16]) -> Result<Receipt, NotifyError> {
         let response = self.exchange(request).await?;
         http_status::check(&response, retry_codes, self.now())?;

@@ -1,4 +1,4 @@
-//! Renders an integration's fields, with a fallback for a template that fails or a text that was refused.
+//! Renders an integration's fields. A substitute text replaces a template that fails or a text that was refused.
 
 use std::borrow::Cow;
 
@@ -13,14 +13,15 @@ use crate::{
     template::{Data, Rendered, TemplateError, html_escaped},
 };
 
-/// So much of an invalid value is logged.
+/// The maximum number of code points of an invalid value that are logged.
 const VALUE_RUNES_MAX: usize = 60;
 
 impl Render<'_> {
-    /// Renders `source`, the template of the key `field`. If it fails, returns a [`Fallback`].
+    /// Renders `source`, the template of the configuration key `field`. If the template fails, returns the field's
+    /// [`SubstituteText`].
     ///
     /// # Errors
-    /// The template of a field in [`super::Sender::requiring`] fails. Not retried.
+    /// The template fails, and `field` is required ([`super::Sender::requiring`]). The error is not retried.
     pub fn text(&self, field: &str, source: &str) -> Result<String, NotifyError> {
         Ok(self.rendered(field, source, false, FIELD_BYTES_MAX)?.text)
     }
@@ -63,10 +64,11 @@ impl Render<'_> {
         Ok(rendered)
     }
 
-    /// The most urgent of `values` that the text holds. They are given with the most urgent first.
+    /// Renders `source`, and returns the first of `values` that occurs in the result, or `None` if none does. `values`
+    /// must be ordered from the most to the least urgent.
     ///
     /// # Errors
-    /// As those of [`Render::text`].
+    /// Fails like [`Render::text`].
     pub fn choice(
         &self,
         field: &str,
@@ -81,9 +83,9 @@ impl Render<'_> {
         Ok(value)
     }
 
-    /// Counts the delivery as degraded, because a field is not sent with the value that its template gave.
+    /// Records the delivery as degraded, because the `value` that was rendered for `field` is invalid and is not sent.
     pub fn note_invalid(&self, field: &str, value: &str) {
-        // A sample alert lacks the labels that make the value valid.
+        // An offline dry run uses a sample alert, which lacks the labels that would make the value valid.
         if self.is_offline {
             return;
         }
@@ -92,7 +94,8 @@ impl Render<'_> {
         self.note_fault(format!("{} does not take {value:?} as {field}", self.integration));
     }
 
-    /// For a field in [`super::Sender::requiring`] that this message can do without: its error only degrades the delivery.
+    /// Turns the template error of a required `field` into a degradation, and returns `None` for it. Use it where this
+    /// message can do without a field that is in [`super::Sender::requiring`].
     pub fn optional<T>(&self, field: Result<T, NotifyError>) -> Option<T> {
         match field {
             Ok(value) => Some(value),
@@ -114,7 +117,8 @@ impl Render<'_> {
         }
     }
 
-    /// Counts the delivery as degraded: the incident is open or closed as it should be, but may have an older text.
+    /// Records the delivery as degraded, because an update failed with `error`. The incident is open or closed as it
+    /// should be, but its text may be stale.
     pub fn note_failed_update(&self, error: NotifyError) {
         let integration = self.integration;
         let error = self.hide(error);
@@ -124,37 +128,39 @@ impl Render<'_> {
         }
     }
 
-    /// See [`Notification::note_shortened`].
+    /// Records that a text was truncated. See [`Notification::note_shortened`].
     pub fn note_shortened(&self) {
         self.notification.note_shortened();
     }
 
-    /// Whether the service has refused two forms, so that this one should have nothing that it does not need.
+    /// Whether this is the plainest [`Form`], which is tried after the service has refused the other two. It should
+    /// omit every optional field.
     #[must_use]
     pub fn is_last_form(&self) -> bool {
         self.notification.form == Form::Subject
     }
 
-    /// A free-form value whose texts are templates.
+    /// Renders `value`, a free-form YAML value whose strings are templates.
     ///
     /// # Errors
-    /// A template fails.
+    /// Fails like [`Render::text`].
     pub fn payload(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
         payload::render(value, &mut |source: &str| Ok(self.rendered(field, source, false, usize::MAX)?.text))
     }
 
-    /// As [`Render::payload`], for the whole body of a request.
+    /// Like [`Render::payload`], for the whole body of a request.
     ///
     /// # Errors
-    /// A template fails.
+    /// Fails like [`Render::text`].
     pub fn body(&self, field: &str, value: &Doc) -> Result<Payload, NotifyError> {
         payload::render_body(value, &mut |source: &str| Ok(self.rendered(field, source, false, usize::MAX)?.text))
     }
 
-    /// As [`Render::payload`]; `None` if one of its texts has more than [`FIELD_BYTES_MAX`].
+    /// Like [`Render::payload`], but returns `None` if one of the strings renders to more than [`FIELD_BYTES_MAX`]
+    /// bytes.
     ///
     /// # Errors
-    /// A template fails.
+    /// Fails like [`Render::text`].
     pub fn bounded_payload(&self, field: &str, value: &Doc) -> Result<Option<Payload>, NotifyError> {
         let mut is_whole = true;
         let payload = payload::render(value, &mut |source: &str| {
@@ -177,7 +183,7 @@ impl Render<'_> {
         &self.data().common_labels
     }
 
-    /// Lets templates see one more alert. The common labels and annotations stay as they are.
+    /// Appends `alert` to the alerts that templates see. The common labels and annotations are not recomputed.
     pub fn add_alert(&mut self, alert: &Alert, is_known: bool) {
         self.data = self.data().with_added(alert, is_known, self.notification.now).into();
         self.escaped_data.take();
@@ -187,7 +193,8 @@ impl Render<'_> {
         self.data.get_or_init(|| self.notification.template_data())
     }
 
-    /// Markup in labels is escaped only for default templates: users may rely on it in their own.
+    /// Returns the data with which to render `source`. Markup in labels is escaped only for the built-in templates,
+    /// because users may rely on it in their own.
     pub(super) fn data_for(&self, source: &str, is_html: bool) -> &Data {
         if is_html || !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
@@ -197,6 +204,7 @@ impl Render<'_> {
         self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
     }
 
+    /// Returns the substitute for `field`, whose template has failed with `error`. Fails if the field is required.
     fn instead(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
         if self.rules.required.contains(&field) {
             return Err(self.failed(field, error.message()));
@@ -207,7 +215,7 @@ impl Render<'_> {
         Ok(fallback.text(&self.for_fallback(), field, error))
     }
 
-    /// Whether the notification's form has fallback texts in place of the configured ones.
+    /// Whether the notification's [`Form`] replaces the configured texts with substitutes.
     #[must_use]
     pub fn replaces_texts(&self) -> bool {
         match self.notification.form {
@@ -217,6 +225,7 @@ impl Render<'_> {
         }
     }
 
+    /// Returns the substitute for `field` in the notification's [`Form`], or `None` if `source` is to be rendered.
     pub(super) fn plainer(&self, field: &str, source: &str) -> Option<String> {
         let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
         if !is_replaced {

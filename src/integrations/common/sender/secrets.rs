@@ -18,13 +18,15 @@ use crate::{
 };
 
 const HIDDEN: &str = "<redacted>";
-/// Shorter texts are no secrets, and hiding them would garble messages.
+/// The minimum length of a secret that is redacted. Redacting shorter strings would garble error messages.
 const HIDDEN_BYTES_MIN: usize = 4;
-/// Credentials kept for redaction. Tokens rotate, and running attempts may still use an older one.
+/// The maximum number of recently sent credentials that are kept for redaction. Tokens rotate, and attempts in flight
+/// may still use an older one.
 const SENT_SECRETS_MAX: usize = 32;
 
 impl Sender {
-    /// As [`Render::hide`], for a request that carries several notifications.
+    /// Redacts `secrets` and the recently sent credentials from `error`. It takes the place of [`Render::hide`] for a
+    /// request that carries several notifications.
     #[must_use]
     pub fn hide(&self, secrets: &[String], error: NotifyError) -> NotifyError {
         hide(secrets, &self.sent_secrets.lock(), error)
@@ -48,19 +50,19 @@ impl Sender {
 }
 
 impl Render<'_> {
-    /// A secret that is a template and may live in a file.
+    /// Reads a secret from the configuration or a file, renders it as a template, and registers it for redaction.
     ///
     /// # Errors
-    /// The file cannot be read, or the template fails: final.
+    /// The file cannot be read, or the template fails. The error is not retried.
     pub async fn secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
         let template = self.read(field, source).await?;
         self.secret_text(field, template)
     }
 
-    /// A secret that was read already, and is a template.
+    /// Renders `template`, a secret that has already been read. Registers both it and the result for redaction.
     ///
     /// # Errors
-    /// The template fails: final.
+    /// The template fails. The error is not retried.
     pub fn secret_text(&mut self, field: &str, template: String) -> Result<String, NotifyError> {
         self.add_secrets([template.clone()]);
         if !template.contains("{{") {
@@ -73,20 +75,22 @@ impl Render<'_> {
         Ok(secret)
     }
 
-    /// A secret that is no template and may live in a file.
+    /// Reads a secret from the configuration or a file, without rendering it, and registers it for redaction.
     ///
     /// # Errors
-    /// The file cannot be read: final.
+    /// The file cannot be read. The error is not retried.
     pub async fn plain_secret(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
         let secret = self.read(field, source).await?;
         self.add_secrets([secret.clone()]);
         Ok(secret)
     }
 
-    /// A URL that is no template, may live in a file, and may hold tokens.
+    /// Reads a secret URL from the configuration or a file, without rendering it. Registers the URL and the tokens in
+    /// it for redaction.
     ///
     /// # Errors
-    /// The file cannot be read: final. It is empty, as it may be while it is written: may be tried again.
+    /// The file cannot be read, which is not retried. Or the URL is empty, which is retried because its file may be in
+    /// the middle of a rewrite.
     pub async fn url(&mut self, field: &str, source: &SecretSource) -> Result<String, NotifyError> {
         let url = self.plain_secret(field, source).await?;
         if url.is_empty() {
@@ -97,12 +101,12 @@ impl Render<'_> {
         Ok(url)
     }
 
-    /// Hides these texts too.
+    /// Registers further `secrets` that [`Render::hide`] redacts.
     pub fn add_secrets(&mut self, secrets: impl IntoIterator<Item = String>) {
         self.secrets.extend(secrets);
     }
 
-    /// The error without any secret that this notification used.
+    /// Redacts from `error` every secret that was used for this notification.
     #[must_use]
     pub fn hide(&self, error: NotifyError) -> NotifyError {
         hide(&self.secrets, &self.sent_secrets.lock(), error)
@@ -119,7 +123,7 @@ impl Render<'_> {
 fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> NotifyError {
     let known = secrets.iter().chain(sent_secrets).map(String::as_str);
     let mut secrets: Vec<&str> = known.filter(|secret| secret.len() >= HIDDEN_BYTES_MIN).collect();
-    // The longest first, since one may be part of another.
+    // The longest secret is redacted first, because it may contain a shorter one.
     secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
 
     let mut message = error.message;
@@ -138,7 +142,8 @@ fn hide(secrets: &[String], sent_secrets: &[String], error: NotifyError) -> Noti
     NotifyError { message, ..error }
 }
 
-/// The forms in which a header value may be echoed: whole, without the scheme, or only the password.
+/// Returns the forms in which a server may echo the header `value`: whole, without its scheme, and as only the password
+/// of basic authentication.
 fn forms_of(value: &HeaderValue) -> impl Iterator<Item = String> {
     let whole = value.to_str().unwrap_or_default();
     let token = whole.split_once(' ').map(|(_, token)| token);
@@ -147,7 +152,7 @@ fn forms_of(value: &HeaderValue) -> impl Iterator<Item = String> {
     [Some(whole.to_owned()), token.map(str::to_owned), password].into_iter().flatten()
 }
 
-/// A secret that is read once, when the integration is built. `field` is the key of the file.
+/// Reads a secret once, when the integration is built. `field` is the configuration key that names the file.
 ///
 /// # Errors
 /// The file cannot be read.
@@ -158,10 +163,10 @@ pub fn secret_at_build(field: &str, source: &SecretSource, context: &BuildContex
     read_secret_now(source).map_err(|error| BuildError::Settings(format!("failed to read {field}: {error}")))
 }
 
-/// A header value that logs never show.
+/// Converts `text` to a header value that is marked as sensitive, so that logs never show it.
 ///
 /// # Errors
-/// The text has characters that no header may have.
+/// `text` has characters that are not allowed in a header.
 pub fn secret_header(field: &str, text: &str) -> Result<HeaderValue, BuildError> {
     let mut value = HeaderValue::from_str(text)
         .map_err(|_| BuildError::Settings(format!("{field} holds characters that no HTTP header may have")))?;
@@ -169,10 +174,10 @@ pub fn secret_header(field: &str, text: &str) -> Result<HeaderValue, BuildError>
     Ok(value)
 }
 
-/// Where and why the template of a secret fails. The whole error may quote the template or a value made from it, so
-/// only known words are passed on.
+/// Describes where and why the `template` of a secret failed, without revealing the secret. The original `error` may
+/// quote the template or a value derived from it, so only known phrases are copied from it.
 fn without_secret(error: &TemplateError, template: &str) -> String {
-    /// The name of a field or of a function follows these.
+    /// The phrases of an error that are followed by the name of a field or function, which is safe to show.
     const NAMING: [&str; 4] = [
         "can't evaluate field ",
         "nil pointer evaluating interface {}.",

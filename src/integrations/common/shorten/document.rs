@@ -1,6 +1,6 @@
-//! Shortens a text that is JSON, so that a program can still read it.
+//! Shortens a rendered text that is a JSON document, in such a way that it stays valid JSON.
 //!
-//! Values are handled as slices of the text: a tree of them would take many times its memory.
+//! Values are handled as slices of the text, because a parsed tree would take many times as much memory.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{
     ending::{self, CountAfterAlerts, PARTS_MAX},
 };
 
-/// Deeper values are left as they are.
+/// The maximum nesting depth at which values are pruned. Deeper values are left unchanged.
 const DEPTH_MAX: usize = 32;
 
 /// Whether the text is a JSON object or array.
@@ -20,15 +20,16 @@ pub fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(text).is_ok()
 }
 
-/// How a document is cut.
+/// The parameters for pruning a JSON document.
 #[derive(Clone, Copy)]
 pub(super) struct Cut<'a> {
-    /// About so much stays of each array and string.
+    /// The approximate number of bytes to keep of each array and string.
     pub bytes: usize,
     pub count_after_alerts: CountAfterAlerts<'a>,
 }
 
-/// The document with its long arrays and strings cut. `reversed` lists the same alerts in reverse.
+/// Returns the JSON document `text` with its long arrays and strings cut. `reversed` is the same template's output with
+/// the alerts in reverse order.
 pub(super) fn pruned(text: &str, reversed: &str, cut: Cut<'_>) -> String {
     prune(text.trim(), reversed, cut, 0)
 }
@@ -61,7 +62,7 @@ fn prune_object(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Opti
     Some(format!("{{{}}}", kept.join(",")))
 }
 
-/// Keeps the first items, and those that follow the list of alerts.
+/// Prunes the JSON array `value` to its first items and the items that follow the list of alerts.
 fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Option<String> {
     let items: Vec<&RawValue> = serde_json::from_str(value).ok()?;
     let others: Vec<&RawValue> = serde_json::from_str(reversed).unwrap_or_default();
@@ -87,7 +88,8 @@ fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Optio
     Some(format!("[{}]", kept.join(",")))
 }
 
-/// The index of the first item that is kept after the list of alerts.
+/// Returns the index of the first of the trailing `items` that follow the list of alerts and are kept. `others` is the
+/// same array with the alerts in reverse order.
 fn list_end(items: &[&RawValue], others: &[&RawValue], cut: Cut<'_>) -> usize {
     let pairs = items.iter().rev().zip(others.iter().rev()).take(PARTS_MAX);
     let shared = pairs.take_while(|(item, other)| item.get() == other.get());
@@ -101,7 +103,7 @@ fn list_end(items: &[&RawValue], others: &[&RawValue], cut: Cut<'_>) -> usize {
             break;
         }
 
-        // An item that the alerts have in common belongs to the last of them.
+        // An item that also occurs earlier is repeated for each alert, so it belongs to the last alert.
         if items[..index].iter().all(|earlier| earlier.get() != item.get()) {
             end = index;
         }
@@ -119,8 +121,8 @@ fn prune_string(value: &str, reversed: &str, cut: Cut<'_>) -> Option<String> {
     Some(Value::from(format!("{beginning}\n…\n{}", ending.text).trim_end()).to_string())
 }
 
-/// Adds the note to the first `text`, which cards and Jira's documents show. Without one it becomes the member
-/// `truncated`.
+/// Appends `note` to the first string named `text` in `document`, which cards and Jira documents display. If there is
+/// no such string, the note is added as the member `truncated`.
 pub(super) fn with_note(document: &str, note: &str) -> String {
     let document = document.trim();
     if let Some(end) = first_text_end(document) {
@@ -139,7 +141,7 @@ pub(super) fn with_note(document: &str, note: &str) -> String {
     [&document[..document.len() - rest.len()], &addition, comma, rest].concat()
 }
 
-/// The offset after the closing quote of the first string that has the name `text`.
+/// Returns the offset after the closing quote of the first string named `text` that is not a mention.
 fn first_text_end(document: &str) -> Option<usize> {
     document.match_indices("\"text\"").find_map(|(at, name)| {
         let value = document[at + name.len()..].trim_start().strip_prefix(':')?;

@@ -1,7 +1,8 @@
-//! Finds what a template writes after its list of alerts, such as a mention, a count or a link.
+//! Finds the *ending* of a text: what its template writes after the list of alerts, such as a mention, a count or a
+//! link.
 //!
-//! It is what two texts have in common at their end, if one of them lists the alerts in reverse. It never has a line of
-//! an alert, because the heading of that line may be cut.
+//! The ending is the common suffix of the text and of a second rendering with the alerts in reverse order. It never
+//! includes a line about an alert, because the heading above that line may be cut.
 
 use std::{borrow::Cow, sync::LazyLock};
 
@@ -10,12 +11,12 @@ use regex::Regex;
 use super::syntax::{Syntax, last_line_start, lines_from_end};
 use crate::integrations::common::limit::without_markup;
 
-/// So much of a text's end is looked at.
+/// The maximum number of bytes at the end of a text that are searched for its ending.
 const BYTES_MAX: usize = 16 << 10;
-/// So many lines, words or items are looked at.
+/// The maximum number of trailing lines, words or JSON items that are searched for the ending.
 pub(super) const PARTS_MAX: usize = 200;
 
-/// `@name`, and the forms of Slack, Discord, Google Chat, Teams, Feishu, Telegram and Jira.
+/// Matches a mention: `@name`, or the syntax of Slack, Discord, Google Chat, Teams, Feishu, Telegram or Jira.
 static MENTION: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let forms = [
         r"(?-u:\B)@[[:word:].:\\-]*[[:alnum:]]",
@@ -28,18 +29,20 @@ static MENTION: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&forms.join("|")).ok()
 });
 
-/// Says how many of the last parts of a text follow all alerts. It gets the last part first.
+/// A function that takes the last lines, words or items of a text, in reverse order. It returns how many of them come
+/// after the list of alerts.
 pub(super) type CountAfterAlerts<'a> = &'a dyn Fn(&[&str]) -> usize;
 
-/// What is kept of a text's end.
+/// The part of a text after its list of alerts, which is kept when the list is cut.
 pub(super) struct Ending {
-    /// Where it starts in the whole text.
+    /// The byte offset at which the ending starts in the whole text.
     pub start: usize,
-    /// Empty if nothing is kept.
+    /// The text to keep. It is empty if there is no ending.
     pub text: String,
 }
 
-/// As much of the ending of `text` as `is_short`.
+/// Returns the longest part of the ending of `text` that `is_short` accepts. `reversed` is the same template's output
+/// with the alerts in reverse order.
 pub(super) fn find(
     syntax: Syntax,
     text: &str,
@@ -62,7 +65,7 @@ pub(super) fn find(
         ending = Ending { start, text: syntax.after(text, start).trim().to_owned() };
     }
 
-    // A line that names an alert is dropped, but the people whom it calls are still called.
+    // A trailing line about an alert is dropped, but its mentions are kept, so that those people are still notified.
     let mentions = mentions(of_alerts);
     if !mentions.is_empty() && is_short(&mentions) {
         let line_break = if ending.text.is_empty() { "" } else { syntax.line_break() };
@@ -71,7 +74,7 @@ pub(super) fn find(
     ending
 }
 
-/// A mention of an alert's owner says nothing about the alert.
+/// Replaces the mentions in `text` with spaces, because a mention of an alert's owner does not identify the alert.
 pub(super) fn without_mentions(text: &str) -> Cow<'_, str> {
     MENTION.as_ref().map_or(Cow::Borrowed(text), |mention| mention.replace_all(text, " "))
 }
@@ -91,20 +94,20 @@ fn last_bytes(text: &str) -> &str {
     &text[text.floor_char_boundary(text.len().saturating_sub(BYTES_MAX))..]
 }
 
-/// The last lines that have the same words in both texts, from the end.
+/// Returns the trailing lines of `own` that have the same words as those of `other`, the last line first.
 fn shared_lines<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     let pairs = lines_from_end(own).zip(lines_from_end(other)).take(PARTS_MAX);
     let shared = pairs.take_while(|(line, other_line)| sorted_words(line) == sorted_words(other_line));
     shared.map(|(line, _)| line).collect()
 }
 
-/// The last words that both texts have, from the end.
+/// Returns the trailing words that `own` and `other` have in common, the last word first.
 fn shared_words<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     let pairs = own.split_inclusive(' ').rev().zip(other.split_inclusive(' ').rev()).take(PARTS_MAX);
     pairs.take_while(|(word, other_word)| word == other_word).map(|(word, _)| word).collect()
 }
 
-/// How many bytes are kept of `parts`, which are the last ones of `text`.
+/// Returns the number of bytes to keep from the end of `text`. The candidates are its last `parts`, in reverse order.
 fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> usize {
     let mut start = text.len();
     let mut length = 0;
@@ -114,7 +117,7 @@ fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> u
             break;
         }
 
-        // A line that the alerts have in common belongs to the last of them.
+        // A line that also occurs earlier is repeated for each alert, so it belongs to the last alert.
         let is_repeated = lines_from_end(&text[..start]).any(|earlier| earlier.trim() == part.trim());
         if !is_repeated {
             length = text.len() - start;
@@ -123,7 +126,8 @@ fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> u
     length
 }
 
-/// A line that collects the owners of all alerts has them in another order. In `a-1.2` the order counts.
+/// Returns the sorted words of `line`, so that a line with the owners of all alerts compares equal in any order of the
+/// alerts. A word such as `a-1.2` is not split, because the order within it matters.
 fn sorted_words(line: &str) -> Vec<&str> {
     let mut words: Vec<&str> = line.split(|c: char| c.is_whitespace() || ",<>".contains(c)).collect();
     words.sort_unstable();

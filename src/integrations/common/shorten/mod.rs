@@ -1,8 +1,9 @@
-//! Shortens a text that is too long for its service, without making it false.
+//! Shortens a rendered text that is too long for its service, without making what it says false.
 //!
-//! A template may count the alerts, or look for the worst one, so it is rendered with all of them. Only its result is
-//! cut. What stays is the beginning, what the template writes after its list, and a note with the total. If that
-//! names no firing alert, resolved ones make room, or else the note names some.
+//! A template may count the alerts or look for the worst one, so it is rendered with all of them, and only its output
+//! is cut. The result keeps the beginning, the *ending* (whatever the template writes after its list of alerts), and a
+//! *note* with the total number of alerts. If the result would show no firing alert, resolved alerts are dropped from
+//! the list, or else the note names some firing ones.
 
 mod document;
 mod ending;
@@ -30,35 +31,38 @@ use crate::{
     template::{Data, Rendered},
 };
 
-/// While a text is rendered and encoded, it takes up to ten times its size.
+/// The number of bytes of the memory budget that allow one byte of text. While a text is rendered and encoded, it takes
+/// up to ten times its size.
 const BUDGET_PER_BYTE: usize = 32;
-/// Few mailboxes take more, and no other service does.
+/// The maximum size of any rendered text. Few mail servers accept more, and no other service does.
 const TEXT_BYTES_MAX: usize = 25 << 20;
-/// So many resolved alerts stay when they make room for the firing ones.
+/// The maximum number of resolved alerts that are kept when resolved alerts are dropped in favour of firing ones.
 const RESOLVED_KEPT_MAX: usize = 3;
 const NAMES_IN_NOTE_MAX: usize = 5;
 
-/// One template, and the room for its text.
+/// Shortens the output of one template until it fits the service's limit.
 pub struct Shortener<'a> {
     pub notification: &'a Notification,
     pub data: &'a Data,
-    /// Renders the template, and stops after so many bytes. `None`: it fails.
+    /// Renders the template with the given data, and stops after the given number of bytes. Returns `None` if the
+    /// template fails.
     pub render: &'a dyn Fn(&Data, usize) -> Option<Rendered>,
     pub fits: &'a dyn Fn(&str) -> bool,
-    /// No longer text is tried.
+    /// The maximum number of bytes of the text that a shortened version tries to keep.
     pub bytes_max: usize,
     pub syntax: Syntax,
     pub alerts_url: &'a str,
 }
 
-/// The longest text that the memory budget allows.
+/// Returns the size in bytes of the longest text that the memory budget allows to render.
 #[must_use]
 pub fn affordable_bytes(notification: &Notification) -> usize {
     (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, TEXT_BYTES_MAX)
 }
 
 impl Shortener<'_> {
-    /// Shortens `all`, the text for all alerts. `None`: there is no room even for the note.
+    /// Shortens `all`, the text that was rendered for all alerts, and lists the new alerts first. Returns `None` if not
+    /// even the note with the total fits.
     #[must_use]
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
         if self.notification.has_new_first() {
@@ -70,7 +74,7 @@ impl Shortener<'_> {
         self.shorten_rendered(data, reordered.as_ref().unwrap_or(all))
     }
 
-    /// As [`Shortener::shorten`], without moving the new alerts to the front.
+    /// Like [`Shortener::shorten`], but keeps the order of the alerts.
     #[must_use]
     pub fn shorten_in_order(&self, all: &Rendered) -> Option<String> {
         let bytes = affordable_bytes(self.notification);
@@ -86,21 +90,23 @@ impl Shortener<'_> {
                 return self.without_ending(&all.text, &names);
             }
 
-            // What changes with the order of the alerts is part of their list.
+            // Whatever changes when the alerts are reversed belongs to the list of alerts, and not to the ending.
             let reversed = (self.render)(&data.reversed(), affordable_bytes(self.notification));
             let reversed = reversed.map(|rendered| rendered.text).unwrap_or_default();
             self.cut(&all.text, &reversed, &names).or_else(|| self.without_ending(&all.text, &names))
         })
     }
 
-    /// As many lines as fit, and the note. `None`: there is no room even for the note.
+    /// Returns as many lines from the start of `text` as fit, followed by a note with the total number of alerts.
+    /// Returns `None` if not even the note fits.
     #[must_use]
     pub fn beginning(&self, text: &str) -> Option<String> {
         blocking::run_metered(text.len() as u64, || self.beginning_before(text, "", &self.total()))
     }
 
-    /// The text for as many whole alerts as fit, and their number. `None` unless `all` begins with that text, which it
-    /// does not if it counts the alerts. `all` has to have the new alerts first.
+    /// Renders the template for as many whole alerts as fit, and returns that text and the number of its alerts. `all`
+    /// is the text for all alerts, with the new ones first. Returns `None` unless `all` begins with the shorter text,
+    /// which it does not if the template counts the alerts.
     #[must_use]
     pub fn first_alerts(&self, all: &str) -> Option<(String, usize)> {
         let alerts = self.notification.alerts.len();
@@ -116,7 +122,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// As much as fits, without a note. `None`: the first tag or link is too long by itself.
+    /// Returns the longest beginning of `text` that fits, without a note. Returns `None` if the first tag or link alone
+    /// is too long.
     #[must_use]
     pub fn truncated(&self, text: &str) -> Option<String> {
         let attempt = |bytes| self.if_it_fits(self.syntax.before(text, bytes));
@@ -147,7 +154,8 @@ impl Shortener<'_> {
         document.or_else(|| self.naming_firing(names, |total| self.beginning_before(text, "", total)))
     }
 
-    /// What `write` makes with the total for its note. If that names no firing alert, the total does.
+    /// Calls `write` with the total number of alerts for its note. If the result shows no firing alert, calls it again
+    /// with a total that also names some firing alerts.
     fn naming_firing(&self, names: &Names<'_>, write: impl Fn(&str) -> Option<String>) -> Option<String> {
         let shortened = write(&self.total())?;
         if !names.lacks_firing(&shortened) {
@@ -156,7 +164,8 @@ impl Shortener<'_> {
         write(&self.total_with_names(names)).or(Some(shortened))
     }
 
-    /// For a template that lists the resolved alerts first. `None` if leaving some out changes a line, such as a count.
+    /// Renders the template with fewer resolved alerts, for a template that lists those before the firing ones. Returns
+    /// `None` if dropping alerts changes another line, such as a count.
     fn with_fewer_resolved(&self, text: &str, ending: &Ending, names: &Names<'_>) -> Option<String> {
         let firing = self.firing();
         let most = (firing + RESOLVED_KEPT_MAX).min(self.notification.alerts.len().saturating_sub(1));
@@ -174,6 +183,7 @@ impl Shortener<'_> {
         })
     }
 
+    /// Returns as much of `text` as fits together with `ending` and a note with `total`.
     fn beginning_before(&self, text: &str, ending: &str, total: &str) -> Option<String> {
         let gap = if ending.is_empty() { String::new() } else { format!("{0}…{0}", self.syntax.line_break()) };
         let note = self.syntax.note(&format!("… {total}. See more"), self.alerts_url);
@@ -182,7 +192,7 @@ impl Shortener<'_> {
             self.if_it_fits([&beginning, &gap, ending, &note].concat())
         };
 
-        // A search would write a mail of megabytes twenty times.
+        // A binary search would build a mail of several megabytes twenty times.
         let most = text.len().min(self.bytes_max);
         if most > FIELD_BYTES_MAX / 2 {
             return shrinking(most - most / 50).find_map(attempt);
@@ -204,7 +214,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// For JSON that cannot be pruned. Its counts are those of fewer alerts, and its note says so.
+    /// Renders a JSON document with fewer alerts, for output that cannot be pruned. Counts in the document then cover
+    /// only those alerts, and its note says so.
     fn document_of_fewer(&self, total: &str) -> Option<String> {
         let attempt = |count| {
             let rendered = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;
@@ -252,7 +263,7 @@ fn has_lines_of(text: &str, part: &str) -> bool {
     lines_from_end(part).all(|wanted| lines.any(|line| line.trim() == wanted.trim()))
 }
 
-/// Ever smaller sizes, down to that of a short line.
+/// Returns a sequence of sizes that starts at `bytes` and shrinks by an eighth at each step, down to 64.
 fn shrinking(bytes: usize) -> impl Iterator<Item = usize> {
     std::iter::successors(Some(bytes), |bytes| Some(bytes - bytes / 8)).take_while(|bytes| *bytes >= 64)
 }

@@ -1,4 +1,4 @@
-//! Finds the alerts of a group in a text, by the values that tell them apart.
+//! Recognises the alerts of a group in a rendered text, by the label and annotation values in which they differ.
 
 use std::{
     cmp::Reverse,
@@ -11,10 +11,11 @@ use crate::{
     integrations::Notification,
 };
 
-/// These rank an alert and do not name it. Headings and mentions often depend on them.
+/// The labels that give an alert's urgency and do not identify it. Headings and mentions often depend on them.
 const RANKS: [&str; 2] = ["priority", "severity"];
-/// So many firing alerts are looked for, in so much of a text.
+/// The maximum number of firing alerts that are searched for in a text.
 const SOUGHT_ALERTS_MAX: usize = 50;
+/// The maximum number of bytes of a text that are searched for firing alerts.
 const SEARCHED_BYTES_MAX: usize = 256 << 10;
 const NAME_LABELS_MAX: usize = 3;
 const NAME_RUNES_MAX: usize = 80;
@@ -28,7 +29,7 @@ pub(super) struct Names<'a> {
 
 struct Field<'a> {
     name: &'a str,
-    /// How many different values it has.
+    /// The number of distinct values that the label or annotation has among the alerts.
     variety: usize,
 }
 
@@ -42,7 +43,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// Whether there is a firing alert to name, and the text names none for certain.
+    /// Whether the notification has firing alerts, but `text` does not clearly identify any of them.
     pub fn lacks_firing(&self, text: &str) -> bool {
         let Some(most_varied) = self.labels.first() else { return false };
         if self.firing().next().is_none() {
@@ -62,7 +63,7 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// A name for each firing alert, without characters that could begin a tag or a mention.
+    /// Returns a short name for each firing alert, without characters that could begin a tag or a mention.
     pub fn of_firing(&self) -> impl Iterator<Item = String> {
         self.firing().map(|alert| {
             let values = self.labels.iter().filter_map(|field| alert.labels.get(field.name));
@@ -76,7 +77,8 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// The alerts that have the most words in common with `text`, if any has one.
+    /// Returns the alerts whose distinguishing values share the most words with `text`. The result is empty if no alert
+    /// shares a word.
     pub fn closest_to(&self, text: &str) -> Vec<&'a Alert> {
         let text = words(text);
         let sought: BTreeSet<&str> = text.split_whitespace().collect();
@@ -100,7 +102,7 @@ impl<'a> Names<'a> {
         closest
     }
 
-    /// The alerts, with other letters and digits in the values that tell them apart.
+    /// Returns copies of the alerts whose distinguishing values are masked: letters become `x`, and digits `9`.
     pub fn disguised(&self) -> Vec<Alert> {
         let disguise = |alert: &Alert| Alert {
             labels: disguised(&alert.labels, &self.labels),
@@ -122,7 +124,7 @@ impl<'a> Names<'a> {
     }
 }
 
-/// The fields that are not the same in all sets, the most varied first.
+/// Returns the names whose value is not the same in all label `sets`, those with the most distinct values first.
 fn differing<'a>(sets: impl ExactSizeIterator<Item = &'a Labels>) -> Vec<Field<'a>> {
     let count = sets.len();
     let mut by_name = BTreeMap::<&str, Vec<&str>>::new();
@@ -143,7 +145,8 @@ fn differing<'a>(sets: impl ExactSizeIterator<Item = &'a Labels>) -> Vec<Field<'
     fields
 }
 
-/// A value keeps its shape, so a template can still split it or read it as a number.
+/// Returns `set` with the letters and digits in the values of `fields` masked. A value keeps its shape, so a template
+/// can still split it or parse it as a number.
 fn disguised(set: &Labels, fields: &[Field<'_>]) -> Labels {
     Labels::from_pairs(set.iter().map(|(name, value)| {
         if fields.iter().any(|field| field.name == name) {
@@ -154,9 +157,10 @@ fn disguised(set: &Labels, fields: &[Field<'_>]) -> Labels {
     }))
 }
 
-/// The words in lower case, each between spaces. In this form a value is found whatever marks surround it.
+/// Returns the words of `text` in lower case, each between spaces. In this form, a value can be found whatever markup
+/// surrounds it.
 pub(super) fn words(text: &str) -> String {
-    // JSON writes a line break with a letter.
+    // In JSON a line break is `\n`, whose letter would become part of the next word.
     let text = text.replace("\\n", " ").to_lowercase();
 
     let mut out = String::from(" ");

@@ -1,6 +1,6 @@
-//! Tells an alert's lines from the template's own, by rendering the template with altered alerts.
+//! Distinguishes the lines about an alert from a template's fixed text, by rendering the template with altered alerts.
 //!
-//! Reversing the alerts is not enough for that: a list of one alert, or a sorted one, stays the same.
+//! Reversing the alerts is not enough for that, because a list of one alert, or a sorted list, stays the same.
 
 use std::cell::OnceCell;
 
@@ -14,9 +14,9 @@ use crate::{alert::Alert, integrations::Notification};
 pub(super) struct Probe<'a> {
     shortener: &'a Shortener<'a>,
     names: &'a Names<'a>,
-    /// The text for all alerts.
+    /// The text that was rendered for all alerts.
     text: &'a str,
-    /// The words of the text for disguised alerts.
+    /// The words of the text that is rendered for the masked alerts of [`Names::disguised`]. They are computed lazily.
     disguised: OnceCell<String>,
 }
 
@@ -25,7 +25,8 @@ impl<'a> Probe<'a> {
         Probe { shortener, names, text, disguised: OnceCell::new() }
     }
 
-    /// How many of the last `parts` of a list follow all its alerts. The last part comes first.
+    /// Returns how many of `parts` come after the list of alerts. `parts` are the last lines, words or items of the
+    /// text, in reverse order.
     pub fn count_after_alerts(&self, parts: &[&str]) -> usize {
         // Most endings have no word of any alert, and need no further rendering.
         if self.names.closest_to(&without_mentions(&parts.join(" "))).is_empty() {
@@ -41,7 +42,8 @@ impl<'a> Probe<'a> {
         parts.len()
     }
 
-    /// A count may equal a word of an alert by chance, but then it is also written for disguised alerts.
+    /// Returns the alerts that `part` identifies. A part that is also rendered for the masked alerts identifies none.
+    /// That rules out a count that happens to equal a word of an alert.
     fn alerts_named_by(&self, part: &str) -> Vec<&'a Alert> {
         let disguised = self.disguised.get_or_init(|| self.words_for(self.names.disguised()).unwrap_or_default());
         if disguised.contains(&words(part)) {
@@ -50,7 +52,8 @@ impl<'a> Probe<'a> {
         self.names.closest_to(&without_mentions(part))
     }
 
-    /// How many parts after an alert's name are still about it. They multiply when the alert is listed twice.
+    /// Returns how many of the `parts` that follow the `named` alerts still describe them. Such a part occurs more
+    /// often when those alerts are listed twice.
     fn count_belonging_to(&self, named: &[&Alert], parts: &[&str]) -> usize {
         let alerts = self.shortener.notification.alerts.iter().chain(named.iter().copied());
         let Some(twice) = self.words_for(alerts.cloned().collect()) else { return parts.len() };

@@ -1,45 +1,46 @@
-//! Cuts marked-up text: never inside a tag, link, entity or escape, and what is open at the cut is closed.
+//! Truncates text with markup. It never cuts inside a tag, link, entity or escape, and closes the markup that is open
+//! at the cut.
 
 use crate::template::{Markup, html_escaped, url_length};
 
-/// Markup that is nested deeper is not closed.
+/// The maximum nesting depth of markup that is tracked. Deeper markup is not closed at a cut.
 const DEPTH_MAX: usize = 64;
 const LINE_ENDS: [&str; 8] = ["\n", "<br>", "<br/>", "<br />", "</p>", "</li>", "</tr>", "</div>"];
-/// These have no end tag, or enclose the note too.
+/// The HTML elements that are not closed at a cut, because they have no end tag or must enclose the appended note too.
 const NEVER_CLOSED: [&str; 13] =
     ["area", "base", "body", "br", "col", "hr", "html", "img", "input", "link", "meta", "source", "wbr"];
-/// The next of its kind ends such an element.
+/// The HTML elements that the next start tag of the same name closes implicitly.
 const ENDED_BY_NEXT: [&str; 7] = ["dd", "dt", "li", "p", "td", "th", "tr"];
 const TAGS_IN_MARKDOWN: [&str; 12] = ["a", "at", "b", "font", "i", "li", "pre", "span", "table", "td", "tr", "ul"];
 const JIRA_BLOCKS: [&str; 5] = ["{code}", "{noformat}", "{panel}", "{quote}", "{color}"];
 const FENCE: &str = "```";
 
-/// How a service reads a text.
+/// The markup language in which a service interprets a text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Syntax {
     #[default]
     Plain,
-    /// The dialects that show a stray mark as it is.
+    /// The Markdown dialects that display an unpaired delimiter literally.
     Markdown,
-    /// Telegram refuses a text with a stray mark.
+    /// Telegram's older Markdown. Telegram refuses a text with an unpaired delimiter.
     TelegramMarkdown,
     TelegramMarkdownV2,
     JiraWiki,
-    /// Tags, between which line breaks count.
+    /// HTML tags within plain text, in which a newline is a line break.
     InlineHtml,
     Html,
     Chat(Markup),
 }
 
-/// Markup that has begun.
+/// A markup element that has been opened and not yet closed.
 struct Open<'t> {
-    /// As it was written.
+    /// The opening tag or delimiter, as it was written.
     start: &'t str,
-    /// The name of the element, or the mark that ends it.
+    /// The name of the element, or the delimiter that closes it.
     name: &'t str,
 }
 
-/// Reads a text from its beginning.
+/// Scans a text from its beginning, and tracks which markup is open.
 struct Reader<'t> {
     syntax: Syntax,
     text: &'t str,
@@ -56,7 +57,7 @@ impl Syntax {
         }
     }
 
-    /// A further line, with these words and a link.
+    /// Returns a line break followed by `words` and a link to `url`, in this syntax.
     #[must_use]
     pub fn note(self, words: &str, url: &str) -> String {
         let plain = format!("{words}: {url}");
@@ -72,7 +73,8 @@ impl Syntax {
         self.line_break().to_owned() + &line
     }
 
-    /// The whole lines within `bytes`. A line is cut only if more than half of the room would stay empty.
+    /// Returns the whole lines of `text` that fit in `bytes`, with open markup closed. A line is cut only if more than
+    /// half of `bytes` would otherwise stay unused.
     pub(super) fn lines_within(self, text: &str, bytes: usize) -> String {
         let room = &text[..text.floor_char_boundary(bytes)];
         let line_end = if room.len() == text.len() { room.len() } else { last_line_start(room) };
@@ -84,16 +86,16 @@ impl Syntax {
         self.before(text, word_end.unwrap_or(bytes))
     }
 
-    /// At most `bytes` of the text, and a `…`.
+    /// Returns at most the first `bytes` bytes of `text`, followed by `…` and whatever closes the open markup.
     #[must_use]
     pub fn before(self, text: &str, bytes: usize) -> String {
         Reader::up_to(self, text, bytes).closed("…")
     }
 
-    /// The text from `start`, behind the markup that is open there.
+    /// Returns `text` from the offset `start`, preceded by whatever reopens the markup that is open there.
     pub(super) fn after(self, text: &str, start: usize) -> String {
         let mut reader = Reader::up_to(self, text, start);
-        // What ends right here would be empty.
+        // Markup that closes right at `start` is not reopened, because it would be empty.
         while let Some(piece) = reader.piece() {
             let name = piece.strip_prefix("</").and_then(|tag| tag.strip_suffix('>')).unwrap_or(piece);
             let is_end = !piece.starts_with(char::is_alphanumeric) && reader.close(name);
@@ -110,7 +112,7 @@ impl Syntax {
         out + &text[reader.at..]
     }
 
-    /// The marks that come in pairs, the longer ones first.
+    /// Returns the paired delimiters of this syntax, the longer ones first.
     fn marks(self) -> &'static [&'static str] {
         match self {
             Syntax::Markdown => &[FENCE, "`", "**", "__", "~~", "*", "_"],
@@ -122,7 +124,7 @@ impl Syntax {
 }
 
 impl<'t> Reader<'t> {
-    /// Stops before the first piece that reaches beyond `end`.
+    /// Scans `text` up to the offset `end`. Stops before a character or markup token that extends beyond `end`.
     fn up_to(syntax: Syntax, text: &'t str, end: usize) -> Self {
         let syntax = match syntax {
             Syntax::InlineHtml | Syntax::Chat(Markup::Matrix) => Syntax::Html,
@@ -156,7 +158,7 @@ impl<'t> Reader<'t> {
         out
     }
 
-    /// The next character, or the markup that begins with it.
+    /// Returns the next token without consuming it: a tag, link, entity, escape, delimiter or single character.
     fn piece(&self) -> Option<&'t str> {
         let rest = &self.text[self.at..];
         let first = rest.chars().next()?;
@@ -181,7 +183,8 @@ impl<'t> Reader<'t> {
         rest.get(..length.unwrap_or(first.len_utf8()))
     }
 
-    /// Within code, only the mark that ends it has a meaning. Telegram's older Markdown nests nothing at all.
+    /// Returns the closing delimiter if the reader is inside code, where no other markup has a meaning. In Telegram's
+    /// older Markdown, which nests nothing, this applies inside any markup.
     fn literal_until(&self) -> Option<&'t str> {
         let name = self.open.last()?.name;
         let is_code = matches!(name, FENCE | "`" | "{code}" | "{noformat}");
@@ -190,7 +193,7 @@ impl<'t> Reader<'t> {
 
     fn follow(&mut self, piece: &'t str) {
         if piece == "\n" && self.syntax == Syntax::Markdown {
-            // A single mark that its line has not closed is most likely part of a label.
+            // A one-character delimiter that is still open at the end of its line is most likely part of a label.
             self.open.retain(|open| open.start.len() > 1);
         } else if let Some(end) = self.literal_until() {
             if piece == end {
@@ -225,7 +228,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Whether the line has begun as one of Telegram's quotes. Marks may stand before its `>`.
+    /// Whether the current line is a quote in Telegram's `MarkdownV2`. Delimiters may precede its `>`.
     fn is_in_quote(&self) -> bool {
         let line = self.text[..self.at].rsplit('\n').next().unwrap_or_default();
         self.syntax == Syntax::TelegramMarkdownV2 && line.trim_start_matches(['*', '_', '~', '|']).starts_with('>')
@@ -253,7 +256,7 @@ impl<'t> Reader<'t> {
         self.open.push(Open { start, name });
     }
 
-    /// Ends `name` and all that is open within it. Returns whether it was open.
+    /// Closes the element `name` and all markup inside it. Returns whether it was open.
     fn close(&mut self, name: &str) -> bool {
         let Some(depth) = self.open.iter().rposition(|open| open.name.eq_ignore_ascii_case(name)) else {
             return false;
@@ -263,7 +266,8 @@ impl<'t> Reader<'t> {
     }
 }
 
-/// Where the last line starts. A line includes its break, which may be a tag.
+/// Returns the offset at which the last line of `text` starts. A line includes its line break, which may be an HTML
+/// tag.
 pub(super) fn last_line_start(text: &str) -> usize {
     let ends = text.rmatch_indices(['\n', '>']).map(|(at, _)| at + 1);
     let mut inner_ends = ends.filter(|end| *end < text.len());
@@ -293,7 +297,7 @@ fn with_backslashes(text: &str, special: &str) -> String {
     out
 }
 
-/// Also of Slack's links and mentions.
+/// Returns the length of the HTML tag, or Slack link or mention, at the start of `text`.
 fn tag_length(text: &str) -> Option<usize> {
     if !text[1..].starts_with(|c: char| c.is_ascii_alphabetic() || "/!@#".contains(c)) {
         return None;
@@ -307,7 +311,7 @@ fn entity_length(text: &str) -> Option<usize> {
     after_name.strip_prefix(';').map(|rest| text.len() - rest.len())
 }
 
-/// A mark at its end belongs to the text around it.
+/// Returns the length of the bare URL at the start of `text`. Trailing punctuation and delimiters do not count.
 fn bare_url_length(text: &str) -> Option<usize> {
     let url = text[..url_length(text)].trim_end_matches(|c| "*_~.,:;)".contains(c));
     (!url.is_empty()).then_some(url.len())
@@ -318,7 +322,8 @@ fn link_length(text: &str) -> Option<usize> {
     Some(label + enclosed_length(&text[label..], '(', ')').unwrap_or(0))
 }
 
-/// Gives up at the end of the line, and at a few more `open`, which keeps the time linear.
+/// Returns the length of the span from `open` to `close` at the start of `text`. Returns `None` at the end of the line,
+/// or after more than eight further `open`, which keeps the running time linear.
 fn enclosed_length(text: &str, open: char, close: char) -> Option<usize> {
     let mut chars = text.strip_prefix(open)?.char_indices();
     let mut opened = 0;

@@ -1,24 +1,24 @@
-//! Mail addresses: reads the lists that people write in `to` and `from` (RFC 5322 3.4, with the UTF-8 of
-//! RFC 6532), and writes an address the way SMTP commands want it.
+//! Parses the address lists in `to` and `from` (RFC 5322 3.4, with the UTF-8 of RFC 6532), and formats addresses for
+//! SMTP commands.
 //!
-//! Display names, comments and group names are read and forgotten: the headers repeat the text as it was
-//! configured, so only where to deliver matters here. Control characters are never part of an address, which
-//! is what keeps a label value from adding SMTP commands.
+//! Display names, comments and group names are parsed and discarded. Only the envelope needs parsed addresses, because
+//! the headers repeat the configured text. An address never contains control characters, which keeps a label value from
+//! injecting SMTP commands.
 
 use std::{
     borrow::Cow,
     net::{Ipv4Addr, Ipv6Addr},
 };
 
-/// Where mail is delivered.
+/// A mail address, without a display name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Address {
-    /// Without the quotes of a quoted string.
+    /// The part before the `@`, unquoted.
     local: String,
     domain: String,
 }
 
-/// Why a list of addresses cannot be read.
+/// The reason why a list of addresses cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AddressError {
     #[error("mail: no address")]
@@ -52,8 +52,8 @@ pub(super) enum AddressError {
 }
 
 impl Address {
-    /// In the form of `MAIL` and `RCPT`. Without `utf8` (the server's SMTPUTF8) an international domain is
-    /// written in its ASCII form; a non-ASCII local part has none and stays as it is.
+    /// Returns the address for the commands `MAIL` and `RCPT`. `utf8` says whether SMTPUTF8 is in use. Without it, an
+    /// international domain is converted to ASCII. A non-ASCII local part has no ASCII form, and is left unchanged.
     pub(super) fn for_smtp(&self, utf8: bool) -> lettre::Address {
         lettre::Address::new_dangerous(self.quoted_local(), self.domain_for(utf8))
     }
@@ -91,7 +91,7 @@ impl Address {
     }
 }
 
-/// All addresses of a list, with groups expanded. Empty entries are skipped; an empty list is an error.
+/// Parses a list of addresses, and expands its groups. Empty entries are skipped, but an empty list is an error.
 pub(super) fn parse_list(text: &str) -> Result<Vec<Address>, AddressError> {
     let mut reader = Reader { rest: text };
     let mut found = Vec::new();
@@ -120,7 +120,7 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// A mailbox, or a group of them.
+    /// Parses one mailbox or one group of mailboxes, and appends the addresses to `found`.
     fn entry(&mut self, found: &mut Vec<Address>) -> Result<(), AddressError> {
         match self.mailbox()? {
             Some(address) => found.push(address),
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// What follows the colon of a group.
+    /// Parses the members of a group, after its colon, and appends them to `found`.
     fn group(&mut self, found: &mut Vec<Address>) -> Result<(), AddressError> {
         loop {
             self.skip_space_and_comments()?;
@@ -151,7 +151,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `None`: it was the name of a group, and its colon.
+    /// Parses one mailbox. Returns `None` if it finds a group's name and colon instead, which it consumes.
     fn mailbox(&mut self) -> Result<Option<Address>, AddressError> {
         self.skip_space();
         if self.rest.is_empty() {
@@ -178,7 +178,7 @@ impl<'a> Reader<'a> {
         if self.eat('>') { Ok(Some(address)) } else { Err(AddressError::OpenAngle) }
     }
 
-    /// Steps over the words before `<` or `:`. Says whether it was a single unquoted word.
+    /// Skips the words before `<` or `:`. Returns whether there was at most one word, without quotes.
     fn display_name(&mut self) -> Result<bool, AddressError> {
         let mut words = 0;
         let mut plain = true;
@@ -198,7 +198,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// `local@domain`.
+    /// Parses an address of the form `local@domain`.
     fn bare_address(&mut self) -> Result<Address, AddressError> {
         self.skip_space_and_comments()?;
         let local = match self.peek() {
@@ -220,7 +220,7 @@ impl<'a> Reader<'a> {
         if domain.is_empty() { Err(AddressError::NoDomain) } else { Ok(Address { local, domain }) }
     }
 
-    /// May be empty; dots only between letters.
+    /// Parses a dot-atom, which may be empty. Leading, trailing and double dots are errors.
     fn dotted_atom(&mut self) -> Result<&'a str, AddressError> {
         let atom = self.take_while(|c| is_atom_char(c) || c == '.');
         if atom.is_empty() || dots_are_well_placed(atom) { Ok(atom) } else { Err(AddressError::Dots) }
@@ -247,7 +247,7 @@ impl<'a> Reader<'a> {
         Err(AddressError::OpenQuote)
     }
 
-    /// `[192.0.2.1]` or `[IPv6:2001:db8::1]`, with its brackets.
+    /// Parses a domain literal such as `[192.0.2.1]` or `[IPv6:2001:db8::1]`, and returns it with its brackets.
     fn domain_literal(&mut self) -> Result<String, AddressError> {
         let (inside, after) =
             self.rest.get(1..).and_then(|rest| rest.split_once(']')).ok_or(AddressError::BadLiteral)?;
@@ -277,7 +277,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// One comment; they nest.
+    /// Skips one comment in parentheses, including the comments nested in it.
     fn comment(&mut self) -> Result<(), AddressError> {
         let mut depth = 0usize;
         let mut escaped = false;
@@ -316,7 +316,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Printable ASCII without the space, or anything beyond ASCII that is not a control character.
+/// Whether `c` is printable ASCII other than the space, or any non-ASCII character other than a control character.
 fn is_visible(c: char) -> bool {
     c.is_ascii_graphic() || (!c.is_ascii() && !c.is_control())
 }

@@ -1,8 +1,8 @@
-//! SMTP authentication: which mechanism is used and what it sends.
+//! SMTP authentication: chooses the mechanism, and builds its commands and responses.
 //!
-//! The server's order decides among CRAM-MD5, PLAIN and LOGIN; the first for which there is a secret or a
-//! password wins. Files with secrets are read when a mechanism asks for them, at each notification.
-//! Nothing here talks to a server, and no error text holds a secret.
+//! Of CRAM-MD5, PLAIN and LOGIN, the first in the server's order that has a configured secret or password is used.
+//! Secret files are read for each notification, when a mechanism needs them. This module does not talk to the mail
+//! server, and none of its errors contains a secret.
 
 use base64::{
     Engine,
@@ -20,25 +20,26 @@ use crate::{
     },
 };
 
-/// A reply that shares this many characters with the credentials is taken to echo them.
+/// The minimum length of a word in a server's reply that is redacted because it is part of the credentials.
 const REPEATED_MIN: usize = 6;
-/// A command without its line break (RFC 5321 4.5.3.1.4). Only the answer to a challenge may be longer (RFC 4954 4).
+/// The maximum length of an SMTP command without its line break (RFC 5321 4.5.3.1.4). Only the response to a challenge
+/// may be longer (RFC 4954 4).
 const COMMAND_BYTES_MAX: usize = 510;
 
-/// A mechanism and what it needs.
+/// A SASL mechanism, with the secret that it uses.
 #[derive(Debug)]
 pub(super) enum Mechanism {
     CramMd5(Secret),
     Plain(Secret),
     Login(Secret),
-    /// With a token of `OAuth2`, which Microsoft and Google ask for.
+    /// Authentication with an `OAuth2` access token, which Microsoft and Google require.
     XOAuth2(Secret),
 }
 
 /// Why authentication is not possible.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum AuthError {
-    /// Why each offered mechanism is of no use.
+    /// None of the offered mechanisms is usable. The text gives the reason for each.
     #[error("{0}")]
     NoMechanism(String),
     #[error("unencrypted connection")]
@@ -48,7 +49,8 @@ pub(super) enum AuthError {
 }
 
 impl Mechanism {
-    /// The first of `offered` (in the server's order) that we can use; with `tokens` it has to be XOAUTH2.
+    /// Returns the first usable mechanism of those that the server has `offered`. With `tokens`, only XOAUTH2 is
+    /// usable.
     pub(super) async fn choose(
         offered: &[String],
         config: &EmailConfig,
@@ -93,8 +95,9 @@ impl Mechanism {
         }
     }
 
-    /// The AUTH command without its line break, and the response that is too long for it and answers the first
-    /// challenge. A password is only sent over TLS or to localhost.
+    /// Returns the AUTH command without its line break. If the initial response is too long for the command, it is
+    /// returned separately, to be sent at the first challenge. Fails if that response would go unencrypted to a host
+    /// other than localhost.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<(String, Option<String>), AuthError> {
         let command = format!("AUTH {}", self.name());
         match self.initial_response(config) {
@@ -107,7 +110,7 @@ impl Mechanism {
         }
     }
 
-    /// In base64.
+    /// Returns the SASL initial response in base64, or `None` for a mechanism that waits for a challenge.
     fn initial_response(&self, config: &EmailConfig) -> Option<String> {
         let (sasl, identity) = match self {
             Mechanism::Plain(_) => (Sasl::Plain, config.auth_identity.as_str()),
@@ -131,11 +134,12 @@ impl Mechanism {
         Credentials::new(username.to_owned(), self.secret().to_owned())
     }
 
-    /// A server's reply with the secret redacted, in plain or encoded form.
+    /// Returns the server's reply `text` with the secret redacted, in both its plain and its base64 form.
     pub(super) fn hidden_in(&self, config: &EmailConfig, text: &str) -> String {
         let mut said = Vec::from_iter(self.initial_response(config));
         said.push(BASE64_STANDARD.encode(self.secret()));
-        // A token is too long to be repeated whole. Parts of a password may be ordinary words.
+        // Parts of a token are redacted too, because it is too long to be echoed whole. Parts of a password are not,
+        // because they may be ordinary words.
         if matches!(self, Mechanism::XOAuth2(_)) {
             said.push(self.secret().to_owned());
         }
@@ -151,7 +155,7 @@ impl Mechanism {
         text.split_inclusive(is_foreign).map(shown).collect()
     }
 
-    /// The answer to one challenge as the server wrote it, without its line break.
+    /// Returns the response to the server's `challenge`, without a line break. Both are in base64.
     pub(super) fn answer(&self, username: &str, challenge: &str) -> Result<String, AuthError> {
         // The challenge is the error for a rejected token; the server expects an empty line before its final reply.
         if matches!(self, Mechanism::XOAuth2(_)) {
@@ -175,7 +179,7 @@ fn is_this_machine(host: &str) -> bool {
     matches!(host, "localhost" | "127.0.0.1" | "::1")
 }
 
-/// HMAC-MD5 in lower-case hex, as RFC 2195 wants it.
+/// Returns the HMAC-MD5 of `challenge` in lower-case hex, as RFC 2195 requires.
 fn keyed_digest(secret: &str, challenge: &[u8]) -> String {
     // An HMAC takes keys of any length.
     let Ok(mut mac) = Hmac::<Md5>::new_from_slice(secret.as_bytes()) else { return String::new() };
@@ -183,7 +187,7 @@ fn keyed_digest(secret: &str, challenge: &[u8]) -> String {
     hex::encode(mac.finalize().into_bytes())
 }
 
-/// The password, or why there is none. Empty is none.
+/// Reads the configured password. Fails with a reason if it is missing, empty or unreadable.
 async fn password(config: &EmailConfig, mechanism: &str) -> Result<Secret, String> {
     let Some(source) = &config.auth_password.or_file(&config.auth_password_file) else {
         return Err(missing("password", mechanism));
@@ -192,7 +196,7 @@ async fn password(config: &EmailConfig, mechanism: &str) -> Result<Secret, Strin
     if password.is_empty() { Err(missing("password", mechanism)) } else { Ok(Secret(password.into())) }
 }
 
-/// As [`password`], but the file is not trimmed.
+/// Reads the CRAM-MD5 secret. Unlike in [`password`], the content of a file is not trimmed.
 async fn shared_secret(config: &EmailConfig) -> Result<Secret, String> {
     let secret = match &config.auth_secret.or_file(&config.auth_secret_file) {
         None => return Err(missing("secret", "CRAM-MD5")),

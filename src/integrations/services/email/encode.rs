@@ -1,23 +1,24 @@
 //! The encodings of mail: header values as encoded-words (RFC 2047), bodies as quoted-printable (RFC 2045),
 //! and the folding of lines that are too long for SMTP.
 //!
-//! Whatever text enters, what leaves is printable ASCII without a line break of the text's own making: a
+//! The output is printable ASCII for any input, and a line break in the input never becomes one in a header. So a
 //! template's output can neither add a header nor end one.
 
 use std::{borrow::Cow, fmt::Write};
 
-/// Longest encoded-word, its `=?utf-8?q?` and `?=` included.
+/// The maximum length of an encoded-word, including its `=?utf-8?q?` and `?=`.
 const WORD_MAX: usize = 75;
 const WORD_OPEN: &str = "=?utf-8?q?";
 const WORD_CLOSE: &str = "?=";
 
-/// Longest line of a quoted-printable body, a soft break's `=` included.
+/// The maximum length of a line in a quoted-printable body, including the `=` of a soft line break.
 const BODY_LINE_MAX: usize = 76;
 
-/// Longest line that every server must take (RFC 5322 2.1.1), without its line break.
+/// The maximum length of a line that every server must accept (RFC 5322 2.1.1), without its line break.
 const HEADER_LINE_MAX: usize = 998;
 
-/// Appends a header with free text. Encoded words can be folded anywhere, so they also replace what cannot be folded.
+/// Appends a header whose value is free text. A value that cannot be folded to the line limit is written as
+/// encoded-words, which can be folded anywhere.
 pub(super) fn push_text_header(out: &mut String, name: &str, text: &str) {
     let start = out.len();
     push_header(out, name, &header_value(text));
@@ -28,7 +29,7 @@ pub(super) fn push_text_header(out: &mut String, name: &str, text: &str) {
     }
 }
 
-/// A header value fit for a header: as it is if it is printable ASCII, else encoded as a whole.
+/// Returns `text` unchanged if it is printable ASCII, and otherwise entirely as encoded-words.
 fn header_value(text: &str) -> Cow<'_, str> {
     if is_printable(text) { Cow::Borrowed(text) } else { Cow::Owned(encoded_words(text)) }
 }
@@ -37,9 +38,9 @@ fn is_printable(text: &str) -> bool {
     text.bytes().all(|b| matches!(b, b' '..=b'~' | b'\t'))
 }
 
-/// Encodes a header with addresses. Only names and comments may be encoded (RFC 2047 5).
+/// Encodes the value of a header that holds addresses. Only display names and comments may be encoded (RFC 2047 5).
 pub(super) fn address_value(text: &str) -> Cow<'_, str> {
-    // A long list is written anew, with spaces to fold at.
+    // A long list is rewritten with spaces after the commas, so that it can be folded.
     let is_long = text.len() + "Reply-To: ".len() > HEADER_LINE_MAX && is_printable(text);
     if text.is_ascii() && !is_long {
         return header_value(text);
@@ -64,7 +65,8 @@ pub(super) fn address_value(text: &str) -> Cow<'_, str> {
 
 fn push_mailbox(out: &mut String, mailbox: &str) {
     let Some((name, address)) = mailbox.rsplit_once('<') else {
-        // An address alone: only a server with SMTPUTF8 takes it, and that one takes it as it is.
+        // A bare address is not encoded. If it is not ASCII, only a server with SMTPUTF8 accepts it, and does so as it
+        // is.
         return out.push_str(mailbox.trim());
     };
 
@@ -78,7 +80,7 @@ fn push_mailbox(out: &mut String, mailbox: &str) {
     out.extend([if name.is_empty() { "<" } else { " <" }, address.trim_end()]);
 }
 
-/// Up to the comma that ends the first mailbox of a list.
+/// Returns the offset of the comma that ends the first mailbox in `list`, or the length of `list` if there is none.
 fn mailbox_end(list: &str) -> usize {
     let mut is_quoted = false;
     let mut is_escaped = false;
@@ -136,8 +138,8 @@ fn push_escaped(out: &mut String, byte: u8) {
     let _ = write!(out, "={byte:02X}");
 }
 
-/// Appends `name: value` and the line break. A line over the limit of RFC 5322 is folded at spaces, where it
-/// has any: some servers refuse the whole mail for one long line.
+/// Appends `name: value` and a line break. A line over the limit of RFC 5322 is folded at its spaces, if it has any,
+/// because some servers refuse the whole mail for one long line.
 pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
     let line = format!("{name}: {value}");
     let mut rest = line.as_str();
@@ -156,7 +158,8 @@ pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
     out.push_str("\r\n");
 }
 
-/// Where the last space is, after `from` and within the limit, that has something visible on both its sides.
+/// Returns the offset at which to fold `line`: the last space after `from` and within the line limit that has visible
+/// characters on both sides.
 fn fold_position(line: &str, from: usize) -> Option<usize> {
     let bytes = line.as_bytes();
     let visible = |at: usize| bytes.get(at).is_some_and(|b| !matches!(b, b' ' | b'\t'));
@@ -164,8 +167,8 @@ fn fold_position(line: &str, from: usize) -> Option<usize> {
     (first_visible + 1..=HEADER_LINE_MAX).rev().find(|at| bytes.get(*at) == Some(&b' ') && visible(at + 1))
 }
 
-/// Appends a body in quoted-printable: lines of at most 76 characters, every line break `\r\n`, spaces at the
-/// end of a line escaped.
+/// Appends `body` in quoted-printable encoding. Lines have at most 76 characters and end with `\r\n`, and a space at
+/// the end of a line is escaped.
 pub(super) fn push_quoted_printable(out: &mut String, body: &str) {
     let mut column = 0;
     let mut bytes = body.bytes().peekable();
@@ -194,7 +197,7 @@ pub(super) fn push_quoted_printable(out: &mut String, body: &str) {
     }
 }
 
-/// Breaks the line if `width` more characters and a soft break's `=` do not fit; counts them.
+/// Inserts a soft line break unless `width` more characters and a `=` fit in the line. Then adds `width` to `column`.
 fn soft_break(out: &mut String, column: &mut usize, width: usize) {
     if *column + width >= BODY_LINE_MAX {
         out.push_str("=\r\n");
@@ -203,7 +206,7 @@ fn soft_break(out: &mut String, column: &mut usize, width: usize) {
     *column += width;
 }
 
-/// The bytes that [`push_quoted_printable`] writes.
+/// Returns the number of bytes that [`push_quoted_printable`] writes for `body`.
 pub(super) fn quoted_printable_length(body: &str) -> usize {
     let mut encoded = String::new();
     let mut length = 0;
@@ -227,7 +230,7 @@ mod tests {
         out
     }
 
-    /// What a mail reader makes of quoted-printable.
+    /// Decodes quoted-printable, as a mail client does.
     fn unquoted(text: &str) -> Vec<u8> {
         let joined = text.replace("=\r\n", "");
         let mut out = Vec::new();
@@ -244,7 +247,7 @@ mod tests {
         out
     }
 
-    /// What a mail reader makes of an encoded value.
+    /// Decodes a header value that consists of encoded-words, as a mail client does.
     fn decoded(value: &str) -> String {
         let words: String =
             value.split(' ').map(|w| w.strip_prefix(WORD_OPEN).unwrap().strip_suffix(WORD_CLOSE).unwrap()).collect();

@@ -1,4 +1,4 @@
-//! Writes the mail: headers and parts from templates, and the envelope that goes with them.
+//! Composes a mail: renders its headers and parts, and determines its envelope.
 //!
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
@@ -26,22 +26,22 @@ use crate::{
     template::{Data, Rendered, TemplateError, Templates, html_escaped},
 };
 
-/// A mail, ready to be handed over.
+/// A composed mail with its envelope, ready to be sent.
 #[derive(Debug)]
 pub(super) struct Message {
     pub from: Address,
     pub to: Vec<Address>,
-    /// Headers and body, lines ending in `\r\n`, without the last line break: the transfer adds it.
+    /// The headers and the body, with `\r\n` line ends. The last line break is omitted, because the transfer adds it.
     pub text: String,
-    /// No part was cut off.
+    /// Whether all parts were rendered to their end, rather than stopped at the size limit.
     pub is_whole: bool,
-    /// For the log.
+    /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
-    /// Those of its notification.
+    /// The degradations of the mail's notification, to which rejected recipients are added.
     pub faults: Faults,
 }
 
-/// Why a mail cannot be written. Trying again would not help.
+/// The reason why a mail cannot be composed. A retry would not help.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum MessageError {
     #[error("execute {what} template: {source}")]
@@ -52,7 +52,7 @@ pub(super) enum MessageError {
     Senders(usize),
 }
 
-/// What a mail is made from, besides its settings.
+/// The inputs for composing a mail, besides its settings.
 pub(super) struct Inputs<'a> {
     pub templates: &'a Templates,
     pub notification: &'a Notification,
@@ -61,8 +61,9 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Writes the mail. If it exceeds `bytes_max`, its parts are shortened. Without that limit, a large mail is only
-/// begun: it is not worth its memory before the server has said what it takes.
+/// Composes the mail, and shortens its parts if it exceeds `bytes_max`. Without `bytes_max`, only the beginning of a
+/// large mail is rendered, and [`Message::is_whole`] is false. The rest is not worth its memory before the server's
+/// size limit is known.
 pub(super) fn compose(
     config: &EmailConfig,
     inputs: &Inputs<'_>,
@@ -92,19 +93,19 @@ struct Writer<'a> {
     config: &'a EmailConfig,
     inputs: &'a Inputs<'a>,
     data: Data,
-    /// Rendering of a part stops here.
+    /// The number of bytes after which the rendering of a part stops.
     part_bytes: usize,
 }
 
-/// The plain text or the HTML of a mail.
+/// One MIME part of a mail: its plain text or its HTML.
 struct Part {
     is_html: bool,
     body: Rendered,
 }
 
-/// Room for the boundaries and headers of two parts, and for [`end_document`].
+/// The number of bytes reserved for the boundaries and headers of two parts, and for the tags of [`end_document`].
 const FRAME_BYTES: usize = 560;
-/// Headers that hold addresses: of these only the names may be encoded.
+/// The headers that hold addresses. In these, only the display names may be encoded.
 const ADDRESS_HEADERS: [&str; 6] = ["From", "To", "Cc", "Bcc", "Reply-To", "Sender"];
 
 impl Writer<'_> {
@@ -113,9 +114,10 @@ impl Writer<'_> {
         text.map_err(|source| MessageError::Template { what: what.to_owned(), source })
     }
 
-    /// The text, or the fallback if its template fails.
+    /// Renders `template`. Returns the `substitute` if the template fails, or if the notification's form replaces the
+    /// field.
     fn text_or(&self, fallback: Fallback, field: &str, template: &str) -> Rendered {
-        // Mail rules and ticket systems read the subject, so only the last form replaces it.
+        // Mail rules and ticket systems read the subject, so only the plainest form replaces it.
         let is_kept = fallback == Fallback::Subject && self.inputs.notification.form == Form::Plain;
         if !is_kept && let Some(plain) = fallback.in_form(self.inputs.notification) {
             return Rendered::whole(plain);
@@ -137,7 +139,7 @@ impl Writer<'_> {
         parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
     }
 
-    /// The configured headers, then the default ones.
+    /// Appends the configured headers to `out`, followed by the default and generated ones.
     fn headers(&self, out: &mut String) -> Result<(), MessageError> {
         let headers = self.config.headers.iter().map(|(name, template)| (name.as_str(), template.as_str()));
         for (name, template) in headers.chain(self.config.default_headers()) {
@@ -162,7 +164,8 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// The envelope says who gets the mail, so a header whose template fails is left out. Only `From` has to be there.
+    /// Appends a header that holds addresses. If its template fails, the header is left out, since the envelope
+    /// determines the recipients. The mandatory `From` gets the envelope's address instead.
     fn address_header(&self, out: &mut String, name: &str, template: &str) -> Result<(), MessageError> {
         let value = match self.inputs.templates.text(template, &self.data) {
             Ok(value) => value,
@@ -184,7 +187,8 @@ impl Writer<'_> {
         format!("<{}.{}@{hostname}>", now.timestamp_nanos_opt().unwrap_or_default(), random.next_u64())
     }
 
-    /// The message id that all mails of a group reply to. No such mail exists; clients still thread by it.
+    /// Returns the message id to which all mails of a group reply, or `None` if threading is off. No mail has that id,
+    /// but clients still thread by it.
     fn thread_root(&self) -> Option<String> {
         if !self.config.threading.enabled {
             return None;
@@ -205,7 +209,7 @@ impl Writer<'_> {
         self.inputs.now.with_timezone(&zone.unwrap_or(Utc.fix()))
     }
 
-    /// The plain text comes first.
+    /// Renders the parts of the mail, the plain text before the HTML.
     fn parts(&self) -> Vec<Part> {
         let mut parts = Vec::new();
         let is_plain = self.inputs.notification.form != Form::Configured;
@@ -234,7 +238,8 @@ impl Writer<'_> {
         Part { is_html, body }
     }
 
-    /// Each part gets half of the room, and what the other does not need.
+    /// Shortens `parts` to a total of `budget` encoded bytes. Each part gets half, plus whatever the other does not
+    /// need.
     fn fit(&self, parts: &mut [Part], room: usize) {
         let sizes: Vec<usize> = parts.iter().map(|part| quoted_printable_length(&part.body.text)).collect();
         let total: usize = sizes.iter().sum();
@@ -262,7 +267,8 @@ impl Writer<'_> {
         }
     }
 
-    /// `size` and `room` are in encoded bytes.
+    /// Returns the text of `part` shortened to `budget`, or `None` if that is impossible. `size` is its current size.
+    /// Both are numbers of quoted-printable bytes.
     fn shortened(&self, part: &Part, size: usize, room: usize) -> Option<String> {
         let Inputs { templates, notification, .. } = *self.inputs;
         if !notification.has_new_first() {
@@ -299,13 +305,14 @@ impl Writer<'_> {
         Some(text)
     }
 
-    /// The page that has all alerts.
+    /// Returns the URL of the web page that lists all alerts of the receiver.
     fn alerts_url(&self) -> String {
         self.inputs.templates.text(ALERTS_URL, &self.data).unwrap_or_default()
     }
 }
 
-/// Templates of several lines leave line breaks and blanks around the value.
+/// Trims the lines of `value`, and joins them with spaces. Multi-line templates leave line breaks and blanks around a
+/// value.
 fn one_line(value: &str) -> Cow<'_, str> {
     if !value.contains(['\r', '\n']) {
         return Cow::Borrowed(value);
@@ -315,7 +322,7 @@ fn one_line(value: &str) -> Cow<'_, str> {
     Cow::Owned(lines.join(" "))
 }
 
-/// Puts the last tags of `whole` behind the note of its shortened text.
+/// Makes `shortened` end with `</body>` and `</html>`, after its appended note, if the original text `whole` has them.
 fn end_document(shortened: &mut String, whole: &str) {
     for tag in ["</body>", "</html>"] {
         if let Some(at) = shortened.rfind(tag) {
@@ -327,7 +334,7 @@ fn end_document(shortened: &mut String, whole: &str) {
     }
 }
 
-/// The rest of the headers and the body, which is always multipart.
+/// Appends the MIME headers and the body, which is always multipart.
 fn push_parts(out: &mut String, parts: &[Part], boundary: &str) {
     push_header(out, "Content-Type", &format!("multipart/alternative;  boundary={boundary}"));
     push_header(out, "MIME-Version", "1.0");
@@ -350,7 +357,7 @@ fn push_part(out: &mut String, opening: &str, content_type: &str, body: &str) {
     push_quoted_printable(out, body);
 }
 
-/// 60 hex digits: no body contains them by chance.
+/// Returns a random MIME boundary of 60 hex digits, which no body contains by chance.
 fn boundary(random: &Random) -> String {
     let words = [random.next_u64(), random.next_u64(), random.next_u64(), random.next_u64()];
     let mut digits: String = words.map(|word| hex::encode(word.to_be_bytes())).concat();

@@ -139,7 +139,8 @@ impl EmailConfig {
             self.auth_oauth2.clone_from(&global.smtp_auth_oauth2);
         }
 
-        // A name that only goes with the global token would start a login that cannot succeed.
+        // The global user name is not inherited if it belongs to a global `auth_oauth2` that this entry does not use.
+        // It would start a login that cannot succeed.
         let can_log_in = self.auth_oauth2.is_some() || self.has_password();
         if global.smtp_auth_oauth2.is_none() || can_log_in {
             inherit_text(&mut self.auth_username, &global.smtp_auth_username);
@@ -157,7 +158,7 @@ impl EmailConfig {
         Ok(())
     }
 
-    /// The headers that every mail has unless `headers` sets them.
+    /// Returns the default `Subject`, `To` and `From` headers, except those that `headers` sets.
     fn default_headers(&self) -> impl Iterator<Item = (&str, &str)> {
         let defaults = [("Subject", DEFAULT_SUBJECT), ("To", self.to.as_str()), ("From", self.from.as_str())];
         defaults.into_iter().filter(|(name, _)| !self.headers.contains_key(*name))
@@ -227,7 +228,8 @@ impl Settings for EmailConfig {
         Ok(())
     }
 
-    /// Certificates are read for each notification, so a bad one is only a warning here, as in Alertmanager.
+    /// Builds the notifier. Certificates are read for each notification, so a bad one causes only a warning here, as in
+    /// Alertmanager.
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let encrypts = self.requires_tls() || smtp::implicit_tls(self);
         if encrypts && let Err(error) = http_client::client_config(&self.tls()) {
@@ -274,17 +276,17 @@ struct Email {
     clock: Clock,
     random: Random,
     dialer: http_client::Dialer,
-    /// For message ids.
+    /// This machine's host name, which is part of each `Message-Id`.
     hostname: String,
     dry_run: Option<http_client::DryRun>,
-    /// With `auth_oauth2`.
+    /// The source of access tokens, if `auth_oauth2` is configured.
     tokens: Option<http_client::TokenSource>,
 }
 
-/// How often a mail that the server finds too large is written anew, with fewer alerts.
+/// The maximum number of times that a mail is composed again with fewer alerts, after the server found it too large.
 const SHORTENED_MAX: usize = 4;
-/// The waits before a refused mail is offered again. They outlast a limit of mails per second, and are short because
-/// they delay each mail that a filter does refuse.
+/// The waits before a refused mail is sent again unchanged. They outlast a per-second rate limit. They are short
+/// because they also delay every mail that a content filter really refuses.
 const WAITS_AFTER_REFUSAL: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 impl Email {
@@ -305,7 +307,8 @@ impl Email {
         Ok(Receipt::default())
     }
 
-    /// Writes the mail anew for as long as the server finds it too large and it can be made smaller.
+    /// Delivers `message`. While the server refuses it as too large, composes and sends a smaller one, if that is
+    /// possible.
     async fn deliver_or_shorten(
         &self,
         mut message: message::Message,
@@ -325,7 +328,7 @@ impl Email {
         Ok(self.deliver(&message, notification).await?)
     }
 
-    /// `bytes_max`: the server's size limit, if known.
+    /// Composes the mail for `notification`. `bytes_max` is the size limit, or `None` if it is not known yet.
     fn compose(&self, notification: &Notification, bytes_max: Option<usize>) -> Result<message::Message, NotifyError> {
         let inputs = message::Inputs {
             templates: &self.templates,
@@ -351,8 +354,8 @@ impl Email {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
 
-    /// A passing refusal looks like a filter's verdict, so the configured mail is repeated before a plainer form
-    /// replaces it.
+    /// Sends `message`, and repeats it if a content filter may have refused it. A transient refusal looks the same as a
+    /// filter's, so the configured mail is repeated before a plainer form replaces it.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {
@@ -371,7 +374,8 @@ impl Email {
         mailer.deliver(message, notification).await
     }
 
-    /// The result of a dry run: envelope and mail as an error, as the HTTP client reports its request.
+    /// Returns the result of a dry run: an error whose message has the envelope and the mail. The HTTP client reports
+    /// its requests in the same way.
     fn script(&self, message: &message::Message) -> NotifyError {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();

@@ -3,28 +3,30 @@
 
 use std::io;
 
-/// More than any server's line, also one that repeats a token.
+/// The maximum length of a received line. It exceeds any real server's lines, even one that echoes a token.
 const LINE_BYTES_MAX: usize = 32 * 1024;
-/// lettre refuses lines over 1,000.
+/// The length to which a line is truncated, because lettre refuses lines over 1,000 bytes.
 const KEPT_BYTES_MAX: usize = 900;
 
-/// Before the code that the server really used, at the start of a line whose code lettre does not know.
+/// A marker in the text of a reply whose code was replaced by one that lettre knows. The server's real code follows it.
 const REAL_CODE: char = '\x1a';
 
-/// Lines on their way from the server to lettre.
+/// A buffer that normalises the server's reply lines before lettre reads them.
 #[derive(Debug, Default)]
 pub(super) struct Replies {
-    /// Received since the last line break.
+    /// The bytes received since the last line break.
     line: Vec<u8>,
-    /// Whole lines that lettre has not read.
+    /// The complete, normalised lines that lettre has not read yet.
     ready: Vec<u8>,
-    /// The code of a reply whose last line is still to come.
+    /// The code of the multi-line reply whose last line has not arrived yet, if there is one.
     open_code: Option<[u8; 3]>,
 }
 
 impl Replies {
+    /// Adds bytes that were `received` from the server.
+    ///
     /// # Errors
-    /// A line does not end.
+    /// A line is longer than [`LINE_BYTES_MAX`].
     pub(super) fn take(&mut self, received: &[u8]) -> io::Result<()> {
         for byte in received {
             match byte {
@@ -42,7 +44,8 @@ impl Replies {
         Ok(())
     }
 
-    /// As in Go, a line inside a reply that lacks the reply's code is more of its text.
+    /// Normalises and queues one `line`. As in Go, a line inside a multi-line reply that lacks the reply's code counts
+    /// as more of its text.
     fn add_line(&mut self, line: &[u8]) {
         if let Some(code) = self.open_code
             && !matches!(line.strip_prefix(&code), Some([] | [b' ' | b'-', ..]))
@@ -58,7 +61,7 @@ impl Replies {
         self.ready.extend(readable(line));
     }
 
-    /// At most so many bytes of whole lines.
+    /// Removes and returns up to `most` bytes of the normalised lines.
     pub(super) fn give(&mut self, most: usize) -> impl Iterator<Item = u8> {
         self.ready.drain(..most.min(self.ready.len()))
     }
@@ -86,7 +89,7 @@ fn readable(line: &[u8]) -> Vec<u8> {
     shown
 }
 
-/// The code and the text of a reply as the server sent them.
+/// Restores the code and the text that the server sent, for a reply whose code was replaced for lettre.
 pub(super) fn as_sent(code: u16, text: &str) -> (u16, String) {
     let mut lines = text.split(REAL_CODE);
     let mut shown = lines.next().unwrap_or_default().to_owned();

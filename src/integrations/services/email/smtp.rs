@@ -1,12 +1,12 @@
 //! The SMTP session: connect, greet, encrypt, authenticate, send.
 //!
-//! One connection for each attempt, one function for each step, in Alertmanager's order:
-//! connect → (TLS) → greeting → EHLO, or HELO where that is refused → STARTTLS + EHLO → AUTH → MAIL → RCPT for
-//! each address → DATA → the message → QUIT. What is left out or insisted on follows from the settings alone:
-//! TLS is never taken just because it is offered, nor left out because it is not.
+//! Each attempt uses one connection. Each step is one function, and the order is Alertmanager's: connect → (TLS) →
+//! greeting → EHLO, or HELO if that is refused → STARTTLS + EHLO → AUTH → MAIL → RCPT for each address → DATA → the
+//! message → QUIT. Only the settings decide whether TLS is used. It is never used just because the server offers it,
+//! nor skipped because the server does not.
 //!
-//! Each step has a time limit. A failure records its step: the mail may have been delivered only if it was written and
-//! the reply is missing.
+//! Each step has a timeout, and a failure records its step. After a failure, the mail may have been delivered only if
+//! it was written and the reply is missing.
 
 use std::{fmt::Display, future::Future, pin::pin, time::Duration};
 
@@ -34,26 +34,27 @@ use crate::{
     },
 };
 
-/// For each reply before the message (RFC 5321 4.5.3.2): some servers delay replies for minutes. The pipeline's own
-/// limit applies first, and grows if needed.
+/// The timeout for each reply before the message is sent (RFC 5321 4.5.3.2). Some servers delay replies for minutes.
+/// The pipeline's own timeout applies first, and grows if needed.
 const REPLY_MAX: Duration = Duration::from_mins(5);
-/// For sending the message and the reply to it: a server that is cut off while it still delivers gets the
-/// mail again.
+/// The timeout for sending the message and reading the reply to it. It is long, because a server that is cut off while
+/// it is still delivering would get the mail twice.
 const MESSAGE_MAX: Duration = Duration::from_mins(10);
-/// Postfix's postscreen delays the greeting by 6 s, and some servers by a little more.
+/// The wait for the greeting after which a hint about TLS is logged. Postfix's postscreen delays the greeting by 6 s,
+/// and some servers by a little more.
 const GREETING_USUAL: Duration = Duration::from_secs(20);
 const TLS_HINT: &str = "if it expects TLS from the first byte, set force_implicit_tls";
-/// For QUIT, which runs in the background.
+/// The timeout for QUIT, which runs in the background.
 const QUIT_MAX: Duration = Duration::from_secs(10);
 
-/// A step that did not succeed.
+/// The failure of one step of the SMTP session.
 #[derive(Debug, thiserror::Error)]
 #[error("{step}: {cause}")]
 pub(super) struct Failure {
     step: String,
     cause: Cause,
     retry: bool,
-    /// The message had been written, or part of it.
+    /// Whether the message, or part of it, had been written.
     sent: bool,
     is_refused_password: bool,
     is_deferred_address: bool,
@@ -69,16 +70,16 @@ enum Cause {
     Broken(String),
     #[error("no answer within {} s", .0.as_secs())]
     Silent(Duration),
-    /// The client gives up.
+    /// The client has given up, for example because it cannot authenticate.
     #[error("{0}")]
     Ours(String),
-    /// The mail exceeds the server's size limit, in bytes.
+    /// The mail exceeds the server's size limit. The value is that limit in bytes.
     #[error("the mail is larger than the {0} bytes that the server takes")]
     TooLarge(usize),
 }
 
-/// Whether a reply names greylisting or a rate limit, or calls itself temporary. The codes of such replies also stand
-/// for faults that last, such as `4.7.1` for a relay that is denied.
+/// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit or a temporary fault. The code is
+/// not enough to tell, because it also stands for lasting faults, such as `4.7.1` for a denied relay.
 fn will_pass(reply: &str) -> bool {
     const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
@@ -103,7 +104,7 @@ impl Failure {
         }
     }
 
-    /// A failure that a retry would repeat.
+    /// Returns a failure that is not retried, because a retry would fail in the same way.
     fn permanent(step: impl Into<String>, cause: Cause) -> Self {
         Failure { retry: false, ..Failure::new(step, cause) }
     }
@@ -119,7 +120,7 @@ impl Failure {
         }
     }
 
-    /// The size to try next, if a mail of `bytes` was too large.
+    /// Returns the size limit for the next try, if this failure says that the mail of `bytes` bytes was too large.
     pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
         match &self.cause {
             Cause::TooLarge(bytes_max) => Some(*bytes_max),
@@ -129,8 +130,8 @@ impl Failure {
 
     fn is_of_size(&self) -> bool {
         match &self.cause {
-            // Servers that name no limit say so only after the message. 552 also stands for a full mailbox and for
-            // a filter's verdict, which the status code of RFC 3463 tells apart.
+            // A server that advertises no size limit refuses a large mail only after reading it. 552 also stands for a
+            // full mailbox and for a filter's verdict, which the status code of RFC 3463 tells apart.
             Cause::Reply { code, text } if self.sent => {
                 let is_size = text.starts_with("5.3.4") || text.starts_with("5.2.3");
                 is_size || (*code == 552 && !text.starts_with("5."))
@@ -139,12 +140,14 @@ impl Failure {
         }
     }
 
-    /// Whether the server has read the mail and refused it, for a reason other than its size or the mailbox.
+    /// Whether a content filter may have refused the mail: the server read it, and refused it for a reason other than
+    /// its size or the mailbox.
     pub(super) fn may_be_filter(&self) -> bool {
         self.may_be_content() && !self.is_of_size()
     }
 
-    /// Filters refuse a mail after they have read it. Status codes 5.1 and 5.2.2 are about the mailbox.
+    /// Whether the mail's content or size may have caused the failure. Filters refuse a mail after reading it. The
+    /// status codes 5.1.x and 5.2.2 are excluded, because they are about the mailbox.
     fn may_be_content(&self) -> bool {
         match &self.cause {
             Cause::Reply { code: 500.., text } => self.sent && !text.starts_with("5.1.") && !text.starts_with("5.2.2"),
@@ -174,13 +177,13 @@ impl From<Failure> for NotifyError {
 }
 
 impl Cause {
-    /// An error reply, from the code and text that lettre parsed.
+    /// Builds the cause for an error reply, from the `code` and `text` that lettre parsed.
     fn reply(code: u16, text: &str) -> Self {
         let (code, text) = replies::as_sent(code, text);
         Cause::Reply { code, text }
     }
 
-    /// Without Rust's numbers for system errors, which say nothing more.
+    /// Builds the cause for a connection `error`. Rust's suffix `(os error N)` is removed, since it adds nothing.
     fn broken(error: impl Display) -> Self {
         let text = error.to_string();
         Cause::Broken(text.split(" (os error").next().unwrap_or_default().to_owned())
@@ -197,7 +200,7 @@ impl From<LettreError> for Cause {
     }
 }
 
-/// What is needed to send a mail.
+/// Opens SMTP sessions with the configured server, and sends mails.
 pub(super) struct Mailer<'a> {
     pub config: &'a EmailConfig,
     pub dialer: &'a Dialer,
@@ -205,7 +208,7 @@ pub(super) struct Mailer<'a> {
 }
 
 impl Mailer<'_> {
-    /// Asks the server for the largest mail that it takes.
+    /// Connects to the server, and returns the size limit that it advertises, if any.
     pub(super) async fn size_limit(&self) -> Result<Option<usize>, Failure> {
         let _preparation = Preparation::begin();
         let mut session = Session::open(self, &HandedOver::default()).await?;
@@ -216,7 +219,8 @@ impl Mailer<'_> {
         Ok(limit)
     }
 
-    /// Hands `message` to the configured server. [`HandedOver`] is set when only the last reply is missing.
+    /// Sends `message` to the configured server. Sets the notification's [`BodySent`] once only the final reply is
+    /// outstanding.
     pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         let preparation = Preparation::begin();
         let mut session = Session::open(self, &notification.handed_over).await?;
@@ -229,7 +233,7 @@ impl Mailer<'_> {
     }
 }
 
-/// A connection and the server's extensions.
+/// One SMTP connection, and the extensions that its server advertises.
 struct Session<'a> {
     config: &'a EmailConfig,
     tokens: Option<&'a TokenSource>,
@@ -244,14 +248,14 @@ struct Extensions {
     starttls: bool,
     eight_bit: bool,
     utf8: bool,
-    /// Mechanisms in the server's order; `None`: it does not authenticate.
+    /// The AUTH mechanisms in the server's order, or `None` if the server does not offer AUTH.
     auth: Option<Vec<String>>,
-    /// The largest mail that it takes.
+    /// The maximum size of a mail, or `None` if the server states no limit.
     bytes_max: Option<usize>,
 }
 
 impl Extensions {
-    /// `lines`: of the answer, its first one (the server's name) included.
+    /// Parses the `lines` of the reply to EHLO. The first line, which has the server's name, is skipped.
     fn read<'l>(lines: impl Iterator<Item = &'l str>) -> Self {
         let mut extensions = Extensions::default();
         for line in lines.skip(1) {
@@ -260,7 +264,7 @@ impl Extensions {
                 Some("STARTTLS") => extensions.starttls = true,
                 Some("8BITMIME") => extensions.eight_bit = true,
                 Some("SMTPUTF8") => extensions.utf8 = true,
-                // 0: no limit is stated.
+                // A size of 0 means that no limit is stated.
                 Some("SIZE") => {
                     extensions.bytes_max = words.next().and_then(|size| size.parse().ok()).filter(|size| *size > 0);
                 }
@@ -421,7 +425,7 @@ impl<'a> Session<'a> {
             .await
             .map_err(|error| Failure::new("find auth mechanism", ours(error)))?;
 
-        // Some servers repeat what they do not understand.
+        // Some servers echo a command that they do not understand, so the secret is redacted from their replies.
         let failed = |cause| {
             let cause = match cause {
                 Cause::Reply { code, text } => Cause::Reply { code, text: mechanism.hidden_in(self.config, &text) },
@@ -439,7 +443,7 @@ impl<'a> Session<'a> {
             reply = self.ask(RawCommand(&response)).await.map_err(failed)?;
         }
 
-        // No mechanism of ours has more than two challenges.
+        // No supported mechanism has more than two challenges.
         for _ in 0..2 {
             if !reply.has_code(334) {
                 break;
@@ -478,11 +482,11 @@ impl<'a> Session<'a> {
         self.recipients(message, utf8, notification).await
     }
 
-    /// One recipient must not block the mail for the others. A refused one is left out at once, and a deferred one when
-    /// the mail cannot wait any longer.
+    /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a refused one is left
+    /// out at once. A deferred one is left out only when the mail cannot wait any longer.
     ///
-    /// The first attempt offers every address, because greylisting counts from an address's first offer. A retry ends
-    /// at its first deferral, because some servers limit the rate of offers.
+    /// The first attempt offers every address, because greylisting counts from an address's first offer. A retry stops
+    /// at its first deferral, because some servers limit the rate of RCPT commands.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
@@ -507,7 +511,8 @@ impl<'a> Session<'a> {
                     }
                     "deferred"
                 }
-                // Some servers end the session after many deferrals. The mail's wait has begun all the same.
+                // Some servers end the session after many deferrals. The first deferral is still reported, so that the
+                // mail's wait for its deferred recipients starts.
                 _ => return Err(first_deferral.unwrap_or_else(|| Failure::new(STEP, cause))),
             };
             left_out.push((to, verdict, Failure::new(STEP, cause)));
@@ -536,7 +541,7 @@ impl<'a> Session<'a> {
         reply.map_err(|cause| Failure::new("send DATA command", cause))?;
         preparation.finish().await;
 
-        // A mail that is given up must not arrive after a later one.
+        // If the attempt is cancelled, the connection is reset, so that this mail cannot arrive after a later one.
         self.line.set_reset_on_close(true);
         self.line.sends_message();
         let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
@@ -544,7 +549,7 @@ impl<'a> Session<'a> {
         outcome.map_err(|cause| Failure { sent: true, ..Failure::new("delivery failure", cause) })
     }
 
-    /// Sends a command and reads its reply; a negative reply is an error.
+    /// Sends `command` and reads its reply. A negative reply is an error.
     async fn ask(&mut self, command: impl Display) -> Result<Response, Cause> {
         within(REPLY_MAX, async { Ok(self.connection.command(command).await?) }).await
     }
@@ -568,7 +573,7 @@ impl Display for RawCommand<'_> {
     }
 }
 
-/// Only 2xx is success; lettre also accepts 3xx.
+/// Turns any `reply` other than 2xx into an error. lettre would also accept 3xx.
 fn positive(reply: Result<Response, Cause>) -> Result<Response, Cause> {
     let reply = reply?;
     if (200..300).contains(&u16::from(reply.code())) { Ok(reply) } else { Err(unexpected(&reply)) }
@@ -582,14 +587,14 @@ async fn within<T>(limit: Duration, step: impl Future<Output = Result<T, Cause>>
     timeout(limit, step).await.unwrap_or(Err(Cause::Silent(limit)))
 }
 
-/// Host and port of the configured server.
+/// Returns the host and port of the configured server.
 fn server(config: &EmailConfig) -> Result<(&str, u16), String> {
     let host = if config.smarthost.host.is_empty() { "localhost" } else { &config.smarthost.host };
     let port = port_number(&config.smarthost.port);
     port.map(|port| (host, port)).ok_or_else(|| format!("unknown port \"{}\"", config.smarthost.port))
 }
 
-/// A number, or the name of one of the mail services.
+/// Parses `port`, which is a number or the name of a mail service such as `submission`.
 fn port_number(port: &str) -> Option<u16> {
     match port {
         "smtp" => Some(25),
@@ -599,7 +604,7 @@ fn port_number(port: &str) -> Option<u16> {
     }
 }
 
-/// The TLS handshake. The files of `tls_config` are read here, for each connection anew.
+/// Performs the TLS handshake on `transport`. The files of `tls_config` are read again for each connection.
 async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Failure> {
     let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Ours(text));
     let settings = config.tls();

@@ -1,14 +1,14 @@
-//! The byte stream under an SMTP connection, and how lettre is made to leave the dialogue to us.
+//! The byte stream under an SMTP connection. It keeps lettre from running the SMTP dialogue itself.
 //!
-//! lettre's connection reads the greeting and sends EHLO by itself as soon as it exists, keeps of the answer
-//! only what it knows (no order of AUTH mechanisms, no CRAM-MD5) and has no HELO. So a [`Wire`] first plays a
-//! short prologue: lettre gets a greeting and an EHLO answer from here, and what it writes meanwhile goes
-//! nowhere. From then on every byte is the server's, and every command ours, through `command()`.
+//! As soon as it is created, lettre's connection reads the greeting and sends EHLO. It keeps only the extensions that
+//! it knows (without CRAM-MD5 or the order of the AUTH mechanisms), and cannot send HELO. So a [`Wire`] first plays a
+//! short prologue: it gives lettre a fake greeting and EHLO reply, and discards what lettre writes meanwhile. After
+//! that, lettre reads the real server's replies, and sends only the commands that are passed to `command()`.
 //!
-//! TLS is ours as well: lettre's parameters know neither a highest version nor the certificates and rules of
-//! `tls_config` that all integrations share; and its own STARTTLS keeps what it had read before the handshake,
-//! so that somebody in between could put replies into the protected part. Here a new connection, with empty
-//! buffers, begins after the handshake.
+//! TLS is handled here too. lettre's parameters support neither a maximum version nor the certificates and rules of the
+//! `tls_config` that all integrations share. Its STARTTLS also keeps what it has read before the handshake, so a man in
+//! the middle could inject replies into the encrypted session. Here a new lettre connection, with empty buffers, is
+//! created after the handshake.
 //!
 //! Replies go through [`Replies`], which normalises their form and bounds their size.
 
@@ -43,17 +43,17 @@ use crate::{
     },
 };
 
-/// The greeting and EHLO reply that lettre gets in place of the server's: one entry per read.
+/// The fake greeting and EHLO reply that lettre gets in place of the server's. Each read returns one entry.
 const PROLOGUE: &[&str] = &["220 here\r\n", "250 here\r\n"];
 
-/// Read from the server at once.
+/// The size of the buffer for one read from the server.
 const READ_BYTES: usize = 2 * 1024;
 
-/// A connection to a server, in the clear or not. Cloned into the [`Wire`] that lettre owns.
+/// A plain or TLS connection to the server. Clones share the socket, and one clone is in the [`Wire`] that lettre owns.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     socket: Arc<Mutex<Socket>>,
-    /// The next reply is the one to the message.
+    /// Whether the message is being sent, so that the next reply is the final one.
     is_last: Arc<AtomicBool>,
     handed_over: HandedOver,
 }
@@ -62,7 +62,7 @@ pub(super) struct Line {
 enum Socket {
     Clear(TcpStream),
     Encrypted(Box<tls::Stream<TcpStream>>),
-    /// During a handshake, and for ever after one that failed.
+    /// No socket is available: a TLS handshake is in progress, or has failed.
     Gone,
 }
 
@@ -72,12 +72,13 @@ impl Line {
         Line { socket, is_last: Arc::default(), handed_over: handed_over.clone() }
     }
 
-    /// Call before sending the message: the next read then means that all of it was written.
+    /// Marks that the message is about to be written. The next read then means that all of it was written, and sets
+    /// [`BodySent`].
     pub(super) fn sends_message(&self) {
         self.is_last.store(true, Ordering::Relaxed);
     }
 
-    /// See [`set_reset_on_close`].
+    /// Sets whether closing the socket resets the connection, which discards unsent data. See [`set_reset_on_close`].
     pub(super) fn set_reset_on_close(&self, resets: bool) {
         match &*self.socket() {
             Socket::Clear(stream) => set_reset_on_close(stream, resets),
@@ -90,7 +91,7 @@ impl Line {
         self.socket.lock()
     }
 
-    /// Turns the line into an encrypted one.
+    /// Upgrades the connection to TLS.
     pub(super) async fn encrypt(&self, client: &tls::Client, name: &ServerName) -> io::Result<()> {
         let socket = std::mem::replace(&mut *self.socket(), Socket::Gone);
         let Socket::Clear(stream) = socket else { return Err(io::ErrorKind::NotConnected.into()) };
@@ -104,18 +105,18 @@ impl Line {
         matches!(*self.socket(), Socket::Encrypted(_))
     }
 
-    /// lettre's connection over this line, with nothing said yet and nothing read.
+    /// Creates a lettre connection over this transport, without sending anything to the server or reading from it.
     pub(super) async fn connection(&self) -> Result<AsyncSmtpConnection, Error> {
         let wire = Wire { line: self.clone(), prologue: PROLOGUE, replies: Replies::default() };
         AsyncSmtpConnection::connect_with_transport(Box::new(wire), &ClientId::Domain(String::new())).await
     }
 }
 
-/// A [`Line`] as lettre sees it.
+/// The stream that lettre reads and writes: a [`Transport`], preceded by the fake replies of [`PROLOGUE`].
 #[derive(Debug)]
 struct Wire {
     line: Line,
-    /// What is left of [`PROLOGUE`].
+    /// The entries of [`PROLOGUE`] that lettre has not read yet.
     prologue: &'static [&'static str],
     replies: Replies,
 }

@@ -28,19 +28,19 @@ use crate::{
 
 /// Credentials are refreshed this long before they expire.
 const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
-/// The longest chain of source profiles.
+/// The maximum length of a chain of profiles that refer to each other through `source_profile`.
 const PROFILES_MAX: usize = 8;
 const PROCESS_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const DEFAULT_PROFILE: &str = "default";
 
-/// A key pair, perhaps with the token of a session.
+/// An AWS key pair, with a session token if the credentials are temporary.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Credentials {
     pub access_key: String,
     pub secret_key: String,
-    /// Empty: none.
+    /// The session token, or an empty string if there is none.
     pub session_token: String,
-    /// `None`: they do not expire.
+    /// The expiry time, or `None` if the credentials do not expire.
     pub expires: Option<Time>,
 }
 
@@ -50,7 +50,7 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// The JSON form from metadata services and `credential_process`.
+/// Credentials in the JSON format of the metadata services and of `credential_process`.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct CredentialsJson {
@@ -63,7 +63,7 @@ struct CredentialsJson {
 }
 
 impl Credentials {
-    /// Long-term keys; `None` unless both are given.
+    /// Returns credentials that do not expire, or `None` unless both keys are given.
     fn lasting(access_key: Option<&str>, secret_key: Option<&str>, session_token: Option<&str>) -> Option<Self> {
         Some(Credentials {
             access_key: access_key?.to_owned(),
@@ -73,13 +73,13 @@ impl Credentials {
         })
     }
 
-    /// For a request that is not sent.
+    /// Returns placeholder credentials for a dry run, in which no request is sent.
     pub(super) fn stand_in() -> Self {
         let key = || "stand-in".to_owned();
         Credentials { access_key: key(), secret_key: key(), session_token: String::new(), expires: None }
     }
 
-    /// From JSON.
+    /// Parses credentials from `json`. Returns `None` if it is invalid.
     pub(super) fn read(json: &[u8]) -> Option<Self> {
         let written: CredentialsJson = serde_json::from_slice(json).ok()?;
         Some(Credentials {
@@ -98,7 +98,7 @@ impl Credentials {
     }
 }
 
-/// No credentials, so nothing was sent; it may be different the next time.
+/// Returns the error for credentials that could not be obtained. Nothing was sent, and the attempt is retried.
 pub(super) fn unavailable(message: &str) -> NotifyError {
     NotifyError {
         message: format!("failed to retrieve AWS credentials: {message}"),
@@ -114,9 +114,9 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
 
 /// The sources of credentials for one notification.
 pub(super) struct Provider<'a> {
-    /// For STS.
+    /// The HTTP client for requests to STS.
     pub sender: &'a Sender,
-    /// For the metadata services: no proxy, no headers.
+    /// The HTTP client for the metadata services. It uses no proxy and no configured headers.
     pub local: &'a Sender,
     pub settings: &'a SigV4,
     pub environment: &'a Environment,
@@ -124,7 +124,7 @@ pub(super) struct Provider<'a> {
     pub region: &'a str,
 }
 
-/// The last temporary credentials.
+/// Caches temporary credentials until shortly before they expire.
 #[derive(Default)]
 pub(super) struct Cache(Mutex<Option<Credentials>>);
 
@@ -199,7 +199,8 @@ impl Provider<'_> {
         Credentials::lasting(access, secret, get("AWS_SESSION_TOKEN"))
     }
 
-    /// The container, else the machine.
+    /// Fetches credentials from the container's metadata service if the environment names one, and otherwise from
+    /// EC2's.
     async fn of_place(&self) -> Result<Credentials, NotifyError> {
         match self.container() {
             Some(container) => self.of_container(container?).await,
@@ -263,19 +264,19 @@ impl Provider<'_> {
     }
 }
 
-/// Kills a shell and what it has started when dropped: at the timeout, or when the attempt is cancelled.
+/// A guard that kills a shell and its child processes when it is dropped, as at a timeout or a cancelled attempt.
 struct ProcessGroup(Option<Pid>);
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
         if let Some(leader) = self.0 {
-            // Fails only if all have ended.
+            // This fails only if all processes have already exited.
             let _ = kill_process_group(leader, Signal::KILL);
         }
     }
 }
 
-/// Runs `credential_process`. The attempt's own time limit ends one that hangs.
+/// Runs the `credential_process` `command`, and parses its output. If it hangs, the attempt's timeout kills it.
 async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     let mut shell = Command::new("sh");
     shell.arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).process_group(0);
@@ -291,7 +292,7 @@ async fn of_process(command: &str) -> Result<Credentials, NotifyError> {
     };
     let status: std::io::Result<_> = run.await;
     let status = status.map_err(|error| unavailable(&format!("credential_process failed ({error})")))?;
-    // The number of a process that was waited for may be given to another.
+    // Disarms the guard, because the id of a reaped process may be reused.
     group.0 = None;
 
     if !status.success() {

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The variables, read once. An empty one counts as not set.
+/// The `AWS_*` variables and `HOME`, read once. An empty variable counts as unset.
 #[derive(Clone, Default)]
 pub(super) struct Environment(BTreeMap<String, String>);
 
@@ -39,7 +39,7 @@ impl Environment {
         self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The file named by a variable, else one in the user's `.aws` folder.
+    /// Returns the path in the environment `variable`, or else that of the file `name` in the user's `.aws` folder.
     fn file(&self, variable: &str, name: &str) -> Option<PathBuf> {
         let own = self.get(variable).map(PathBuf::from);
         own.or_else(|| self.get("HOME").map(|home| Path::new(home).join(".aws").join(name)))
@@ -76,7 +76,7 @@ impl Environment {
     }
 }
 
-/// The domain of the part of AWS that a region belongs to.
+/// Returns the DNS domain of the AWS partition that `region` belongs to.
 fn domain(region: &str) -> &'static str {
     const DOMAINS: [(&str, &str); 6] = [
         ("cn-", "amazonaws.com.cn"),

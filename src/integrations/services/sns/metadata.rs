@@ -10,7 +10,7 @@ use crate::{
     net::http_client::{Doubling, Request, read_text_file},
 };
 
-/// Metadata services respond at once if they exist.
+/// The initial timeout of a metadata request. It is short, because a metadata service responds at once if it exists.
 const TIME_MAX: Duration = Duration::from_secs(5);
 const CONTAINER: &str = "http://169.254.170.2";
 const MACHINE: &str = "http://169.254.169.254";
@@ -18,7 +18,8 @@ const TOKEN: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token");
 const TOKEN_LIFE: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token-ttl-seconds");
 
 impl Provider<'_> {
-    /// Where the container's credentials are, if the environment says so.
+    /// Returns the URL of the container's credentials, or `None` if the environment names none. An unsafe URL is an
+    /// error.
     pub(super) fn container(&self) -> Option<Result<String, NotifyError>> {
         if let Some(path) = self.environment.get("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") {
             return Some(Ok(format!("{CONTAINER}{path}")));
@@ -79,7 +80,7 @@ impl Provider<'_> {
     }
 
     async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
-        // A machine has one such service.
+        // The growing timeout is shared by the whole process, because a machine has only one metadata service.
         static GROWTH: std::sync::LazyLock<Doubling> = std::sync::LazyLock::new(Doubling::default);
 
         let limit = GROWTH.limit(TIME_MAX);
@@ -97,7 +98,7 @@ impl Provider<'_> {
     }
 }
 
-/// Credentials must not be fetched from a remote host without TLS.
+/// Whether credentials may be fetched from `url`. Plain HTTP is allowed only to loopback and the container endpoints.
 fn may_ask(url: &str) -> bool {
     const NEAR: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
 

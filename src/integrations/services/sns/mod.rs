@@ -51,13 +51,13 @@ const VERSION: &str = "2010-03-31";
 const MESSAGE_BYTES_MAX: usize = 262_144;
 const SMS_BYTES_MAX: usize = 1600;
 const SUBJECT_RUNES_MAX: usize = 99;
-/// Of an attribute, beside its name and value: the type.
+/// The bytes that an attribute's data type counts against the size limit, in addition to its name and value.
 const TYPE_BYTES: usize = "String".len();
-/// `truncated`, `String` and `true`.
+/// The bytes that the attribute `truncated` counts against the size limit: its name, `String` and `true`.
 const TRUNCATED_BYTES: usize = 19;
 const FIFO: &str = ".fifo";
 const TRIES_MAX: u32 = 3;
-/// The pause before the second try, at most; it doubles.
+/// The maximum backoff before the second request of an attempt. It doubles for the next request.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// Error codes for throttling.
 const BUSY: [&str; 7] = [
@@ -89,7 +89,7 @@ structure! {
 
 impl SnsConfig {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
-        // Alertmanager checks the parity, so all three together pass too.
+        // Alertmanager only checks that an odd number of them is set, so all three together pass too.
         let given = [&self.topic_arn, &self.phone_number, &self.target_arn].iter().filter(|to| !to.is_empty()).count();
         required(given % 2 == 1, "must provide either a Target ARN, Topic ARN, or Phone Number for SNS config")
     }
@@ -131,7 +131,7 @@ impl Settings for SnsConfig {
     }
 }
 
-/// One SNS topic, target or phone.
+/// The notifier for one SNS topic, target or phone number.
 struct Sns {
     sender: Sender,
     local: Sender,
@@ -220,7 +220,8 @@ impl Sns {
         self.check_response(&answer)
     }
 
-    /// What SNS takes: one line of less than 100 characters. A longer one would be refused with the whole message.
+    /// Renders the subject as one line of fewer than 100 characters. SNS would refuse the whole message for a longer
+    /// one.
     fn subject(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let subject = render.text("subject", &self.config.subject)?;
         let one_line: String = subject.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
@@ -288,7 +289,7 @@ impl Sns {
         for (name, value) in &self.config.attributes {
             let name = render.text("attributes", name)?;
             let value = render.text("attributes", value)?;
-            // SNS refuses a message with an empty one.
+            // SNS refuses a message with an empty attribute name or value.
             if !name.is_empty() && !value.is_empty() {
                 attributes.insert(name, value);
             }
@@ -296,7 +297,8 @@ impl Sns {
         Ok(attributes)
     }
 
-    /// The text that fits beside the attributes. If it had to be shortened, a further attribute says so.
+    /// Renders the message, and shortens it to fit beside `attributes`. If it was shortened, adds the attribute
+    /// `truncated`.
     fn message(
         &self,
         render: &Render<'_>,
@@ -372,12 +374,13 @@ fn is_busy(response: &Response) -> bool {
         || (response.status >= 400 && response::code(response).is_some_and(|code| BUSY.contains(&code.as_str())))
 }
 
-/// Alertmanager counts these as the client's fault, and tries them again.
+/// Classifies a template `error` as Alertmanager does for SNS: as a client error that is retried.
 fn template_error(error: NotifyError) -> NotifyError {
     NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
 }
 
-/// Of an `http_config`, what AWS's own client takes: TLS and proxy. The bundle is trusted beside a configured CA.
+/// Returns the parts of `config` that AWS's own client uses: TLS and proxy. The CA `bundle` is trusted in addition to a
+/// configured CA.
 fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
     let ca = match (&config.tls.ca, bundle) {
         (None, Some(bundle)) => Some(TextSource::File(bundle)),
@@ -399,7 +402,7 @@ fn joined(ca: &str, bundle: &std::path::Path) -> TextSource {
     }
 }
 
-/// No authentication, no proxy.
+/// Returns the default HTTP configuration, without authentication or a proxy.
 fn direct() -> HttpConfig {
     http_config(&Http::initial())
 }

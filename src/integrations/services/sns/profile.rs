@@ -1,11 +1,11 @@
-//! The shared configuration files of AWS tools: profiles of keys and values.
+//! Reads the profiles from AWS's shared `config` and `credentials` files.
 
 use std::{collections::BTreeMap, fmt};
 
 use super::environment::Environment;
 use crate::net::http_client::read_text_file;
 
-/// One profile: what both files say of it. The credentials file wins, as with AWS's own tools.
+/// The settings of one profile, merged from both files. The credentials file takes precedence, as in AWS's own tools.
 #[derive(Clone, Default)]
 pub(super) struct Profile(BTreeMap<String, String>);
 
@@ -26,7 +26,7 @@ impl Profile {
 pub(super) struct Profiles(BTreeMap<String, Profile>);
 
 impl Profiles {
-    /// Files that are not there are fine: most machines have none.
+    /// Reads the profiles from both files. A missing or unreadable file is skipped, since most machines have none.
     pub async fn load(environment: &Environment) -> Self {
         let mut profiles = Profiles::default();
         if let Some(path) = environment.config_file()
@@ -67,7 +67,8 @@ impl Profiles {
     }
 }
 
-/// Profiles of the configuration file are called `profile NAME`, but for the default one.
+/// Returns the profile name for a `section` of the config file, which is `profile NAME` or `default`. `None` for any
+/// other section.
 fn config_section(section: &str) -> Option<&str> {
     match section.strip_prefix("profile").filter(|rest| rest.starts_with([' ', '\t'])) {
         Some(name) => Some(name.trim()),

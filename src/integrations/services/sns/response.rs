@@ -1,8 +1,8 @@
-//! The little XML that AWS's query services answer with.
+//! Extracts values from the XML responses of SNS and STS.
 
 use crate::net::http_client::Response;
 
-/// The text of the first element of that name.
+/// Returns the unescaped text of the first XML element `name` in `body`.
 pub(super) fn element(body: &str, name: &str) -> Option<String> {
     let (_, rest) = body.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once(&format!("</{name}>"))?;
@@ -22,12 +22,12 @@ fn unescaped(text: &str) -> String {
     text
 }
 
-/// `<Code>` of an error, or nothing.
+/// Returns the `<Code>` of an error response, or `None` if it has none.
 pub(super) fn code(response: &Response) -> Option<String> {
     element(&String::from_utf8_lossy(&response.body), "Code")
 }
 
-/// What an error says: `Code: Message`, or the body if it is no such answer.
+/// Returns `Code: Message` from an error response, or the whole body if it has no code.
 pub(super) fn error_detail(response: &Response) -> String {
     let body = String::from_utf8_lossy(&response.body);
     match (element(&body, "Code"), element(&body, "Message")) {

@@ -1,4 +1,4 @@
-//! AWS Signature Version 4 for a form that is posted: the only kind of request that SNS and STS need.
+//! AWS Signature Version 4 for a posted form, which is the only kind of request that SNS and STS need.
 
 use hmac::{Hmac, Mac};
 use http::{
@@ -15,20 +15,20 @@ const FORM: &str = "application/x-www-form-urlencoded";
 const DATE: HeaderName = HeaderName::from_static("x-amz-date");
 const SECURITY_TOKEN: HeaderName = HeaderName::from_static("x-amz-security-token");
 
-/// For which service of which region a signature is good.
+/// The AWS service and region for which a signature is valid.
 #[derive(Clone, Copy)]
 pub(super) struct Scope<'a> {
     pub service: &'a str,
     pub region: &'a str,
 }
 
-/// The endpoint as it is signed and as it is sent: the same.
+/// The normalised URL of an AWS endpoint, so that the signed and the requested URL are identical.
 pub(super) struct Endpoint {
     url: url::Url,
 }
 
 impl Endpoint {
-    /// `None`: not an absolute http or https URL.
+    /// Parses `text`, and drops its query and fragment. Returns `None` unless it is an absolute HTTP or HTTPS URL.
     pub fn parse(text: &str) -> Option<Self> {
         let mut url = url::Url::parse(text).ok()?;
         url.set_fragment(None);
@@ -43,7 +43,7 @@ impl Endpoint {
         self.url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
     }
 
-    /// The form, not signed.
+    /// Returns an unsigned request that posts `form`.
     pub fn post(&self, form: String) -> Request {
         let mut request = Request { body_wanted: true, ..Request::post_json(self.url.to_string(), form) };
         request.headers.insert(CONTENT_TYPE, HeaderValue::from_static(FORM));
@@ -51,7 +51,8 @@ impl Endpoint {
         request
     }
 
-    /// The form, signed. `None`: the credentials hold what no header can hold.
+    /// Returns a signed request that posts `form`, or `None` if `credentials` contain characters that are invalid in a
+    /// header.
     pub fn post_signed(&self, form: String, scope: Scope<'_>, credentials: &Credentials, now: Time) -> Option<Request> {
         let mut request = self.post(form);
         let moment = now.format("%Y%m%dT%H%M%SZ").to_string();
@@ -84,7 +85,7 @@ impl Endpoint {
         )
     }
 
-    /// Names and lines, both in order of the names.
+    /// Returns the list of signed header names and the canonical header lines, both sorted by name.
     fn signed_headers(&self, headers: &HeaderMap) -> (String, String) {
         let mut signed = vec![("host", self.host().into())];
         for (text, name) in

@@ -1,4 +1,4 @@
-//! Roles: STS gives credentials of limited life for other credentials or for a token.
+//! Assumes IAM roles through STS, which exchanges other credentials or a web identity token for temporary credentials.
 
 use url::form_urlencoded::Serializer;
 
@@ -14,7 +14,7 @@ use crate::{
 };
 
 const VERSION: &str = "2011-06-15";
-/// As the SDK asks.
+/// The lifetime to request for a role's credentials. It is the same as the AWS SDK requests.
 const LIFE_SECONDS: &str = "900";
 
 /// The role to assume.
@@ -47,7 +47,7 @@ impl Provider<'_> {
         answered.map_err(|error| NotifyError { message: error.message.replace(token.trim(), "<redacted>"), ..error })
     }
 
-    /// `more` without its empty values.
+    /// Returns the form body for the STS `action`, including the parameters of `more` that are not empty.
     fn form(&self, action: &str, role: Role<'_>, more: &[(&str, &str)]) -> String {
         let mut form = Serializer::new(String::new());
         form.append_pair("Action", action).append_pair("Version", VERSION);

@@ -1,4 +1,4 @@
-//! The search for credentials: from each of its places, over loopback.
+//! Tests the lookup of AWS credentials from each source, against servers on loopback.
 
 use std::sync::Arc;
 
@@ -79,7 +79,7 @@ fn notification() -> Notification {
     }
 }
 
-/// Publishes once; SNS lives at `/sns`, everything else is `answer`'s.
+/// The result of one publish against a mock server. The server accepts `/sns`, and `answer` handles all other paths.
 struct Run {
     server: Server,
     outcome: Result<Receipt, NotifyError>,

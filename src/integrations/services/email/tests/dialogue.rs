@@ -16,7 +16,7 @@ use crate::{
     net::settings::http::{Tls, TlsVersion},
 };
 
-/// The received commands, without the mail.
+/// Waits for QUIT, and returns the commands that `server` has received, without the mail.
 async fn commands(server: &Server) -> Vec<String> {
     server.heard_all().await.into_iter().filter(|line| !line.starts_with("mail: ")).collect()
 }

@@ -1,4 +1,4 @@
-//! What each kind of failure is taken for: whether it is tried again, and where the message may be.
+//! Tests how each kind of failure is classified: whether it is retried, and whether the mail may have been delivered.
 
 use super::{
     deliver, email, local, notification, send,
@@ -213,7 +213,7 @@ async fn a_refused_password_is_told_from_other_refusals_and_is_not_printed() {
 #[tokio::test]
 async fn a_server_that_repeats_the_command_does_not_put_the_password_into_the_log() {
     let config = EmailConfig { auth_username: "us".into(), auth_password: "hunter2".into(), ..settings() };
-    // \0us\0hunter2
+    // `AHVzAGh1bnRlcjI=` is the base64 of `\0us\0hunter2`.
     for (reply, expected) in [
         (r#"500 what? "AUTH PLAIN AHVzAGh1bnRlcjI=""#, r#"500 what? "AUTH PLAIN <secret>""#),
         ("571 AUTH PLAIN AHVzAGh1bn", "571 AUTH PLAIN <secret>"),

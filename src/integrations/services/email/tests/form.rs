@@ -1,4 +1,4 @@
-//! What a mail looks like, whatever the templates print.
+//! Tests the format of a mail, for any output of the templates.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ fn mail(templates: &Templates, config: &EmailConfig, job: &str) -> Message {
     compose(config, &inputs, None).unwrap()
 }
 
-/// Headers by name, and what follows the empty line.
+/// Splits a mail into its headers, as pairs of name and value, and its body.
 fn parsed(text: &str) -> (Vec<(&str, &str)>, &str) {
     let (head, body) = text.split_once("\r\n\r\n").unwrap();
     (head.split("\r\n").map(|line| line.split_once(": ").unwrap()).collect(), body)

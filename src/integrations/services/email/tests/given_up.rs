@@ -1,4 +1,4 @@
-//! How the connection of a mail ends.
+//! Tests how the connection is closed after a cancelled and after an accepted mail.
 
 use std::io::ErrorKind;
 
@@ -18,7 +18,7 @@ fn mail_to(listener: &TcpListener) -> EmailConfig {
     EmailConfig { smarthost: local(port.to_string()), text: "A line.\n".repeat(2000), ..settings() }
 }
 
-/// Answers up to the first byte of the mail.
+/// Accepts a connection, and plays the server until the first byte of the mail arrives.
 async fn accept_mail(listener: &TcpListener) -> BufReader<TcpStream> {
     let mut stream = BufReader::new(listener.accept().await.unwrap().0);
     for reply in ["220 here\r\n", "250 hello\r\n", "250 sender\r\n", "250 recipient\r\n"] {

@@ -1,5 +1,5 @@
-//! The whole integration against a mail server in this process: what is said on the wire, what a mail looks
-//! like, and what each kind of failure is taken for.
+//! Tests the whole integration against an in-process mail server: the SMTP commands, the format of a mail, and the
+//! classification of each kind of failure.
 
 mod dialogue;
 mod difficult;
@@ -30,7 +30,7 @@ use crate::{
 };
 use server::Server;
 
-/// Settings of a mail in the clear; tests change what they are about.
+/// Returns the settings for a mail without TLS. Each test overrides the fields that it is about.
 pub(super) fn settings() -> EmailConfig {
     EmailConfig {
         to: "ops@example.org".into(),
@@ -45,7 +45,7 @@ pub(super) fn settings() -> EmailConfig {
     }
 }
 
-/// A port of loopback.
+/// Returns the loopback address with `port`.
 pub(super) fn local(port: String) -> HostPort {
     HostPort { host: "127.0.0.1".into(), port }
 }
@@ -54,7 +54,7 @@ fn moment() -> Time {
     Utc.with_ymd_and_hms(2024, 5, 6, 7, 8, 9).unwrap()
 }
 
-/// One firing alert with the given `job`.
+/// Returns a notification with one firing alert that has the given `job`.
 fn notification(job: &str) -> Notification {
     let labels = Labels::from_sorted(&[("alertname", "High"), ("job", job)]);
     let alert = Alert {
@@ -102,13 +102,13 @@ fn templates() -> Templates {
     Templates::load(&[]).unwrap()
 }
 
-/// One attempt to send a notification to `server`.
+/// Makes one attempt to send a notification to `server`.
 async fn send(server: &Server, config: EmailConfig) -> Result<(), NotifyError> {
     let port = if config.smarthost.port == "25" { server.port.to_string() } else { config.smarthost.port.clone() };
     deliver(EmailConfig { smarthost: local(port), ..config }).await
 }
 
-/// The same, to whom the settings name.
+/// Makes one attempt to send a notification to the smarthost in `config`.
 async fn deliver(config: EmailConfig) -> Result<(), NotifyError> {
     email(config).notify(&notification("api")).await.map(drop)
 }

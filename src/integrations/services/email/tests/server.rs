@@ -16,14 +16,14 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-/// What the server does instead of its usual answer.
+/// An action that the server takes instead of sending its usual reply.
 #[derive(Clone, Debug)]
 pub(super) enum Act {
     /// Sends these bytes.
     Say(Vec<u8>),
     /// Closes the connection.
     Close,
-    /// Keeps it open and says nothing; from now on time passes at once.
+    /// Keeps the connection open without replying, and pauses tokio's clock so that timeouts elapse at once.
     Hush,
 }
 
@@ -33,17 +33,18 @@ pub(super) fn say(text: &str) -> Act {
 
 #[derive(Clone, Default)]
 pub(super) struct Script {
-    /// Lines of the EHLO answer after the first.
+    /// The extensions to advertise in the reply to EHLO.
     pub extensions: Vec<&'static str>,
-    /// What is different at a stage: `CONNECT`, a command or its beginning, or `EOM`.
+    /// The actions that replace the usual replies, by stage. A stage is `CONNECT`, a command or its beginning, or `EOM`
+    /// for the end of the mail.
     pub acts: Vec<(&'static str, Act)>,
     pub tls: Option<Arc<ServerConfig>>,
     pub implicit: bool,
-    /// Sent in plaintext together with the reply to STARTTLS.
+    /// Bytes that are sent in plaintext together with the reply to STARTTLS.
     pub injected: &'static str,
 }
 
-/// What a connection brought, command by command; the mail as one entry.
+/// A running mail server that records each received command, and each mail as one entry.
 pub(super) struct Server {
     pub port: u16,
     received: Arc<Mutex<Vec<String>>>,
@@ -60,7 +61,7 @@ impl Server {
             while let Ok((stream, _)) = listener.accept().await {
                 let session = Session { script: script.clone(), received: Arc::clone(&log) };
                 tokio::spawn(async move {
-                    // A client that goes away is what some tests are about.
+                    // Errors are ignored, because in some tests the client disconnects.
                     let _ = session.serve(stream).await;
                 });
             }
@@ -74,7 +75,7 @@ impl Server {
         self.received.lock().unwrap().clone()
     }
 
-    /// The same, after QUIT.
+    /// Waits for QUIT, and returns the commands received until then.
     pub(super) async fn heard_all(&self) -> Vec<String> {
         let said_goodbye = async {
             while !self.received().iter().any(|line| line == "QUIT") {
@@ -114,7 +115,7 @@ impl Session {
         }
     }
 
-    /// Speaks until the end, or until TLS is to begin, which gives the stream back.
+    /// Serves commands until QUIT or STARTTLS. After STARTTLS, returns the stream for the handshake.
     async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, stream: S, encrypted: bool) -> io::Result<Option<S>> {
         let mut stream = BufReader::new(stream);
         if !encrypted || self.script.implicit {
@@ -221,14 +222,14 @@ async fn read<S: AsyncRead + Unpin>(stream: &mut BufReader<S>) -> io::Result<Str
     Ok(line.trim_end_matches("\r\n").to_owned())
 }
 
-/// A certificate authority, and a server that it vouches for.
+/// A certificate authority, and a server configuration with a certificate that it has signed.
 pub(super) struct Certificates {
-    /// PEM.
+    /// The authority's certificate in PEM.
     pub ca: String,
     pub server: Arc<ServerConfig>,
 }
 
-/// Certificates for a server of the given name, speaking the given TLS versions.
+/// Creates an authority and a certificate for the server `name`, which supports the TLS `versions`.
 pub(super) fn certificates(name: &str, versions: &[&'static rustls::SupportedProtocolVersion]) -> Certificates {
     let mut ca = CertificateParams::new(Vec::new()).unwrap();
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
