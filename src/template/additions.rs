@@ -1,4 +1,4 @@
-//! Finds what a template uses and Alertmanager lacks.
+//! Detects where a template uses features that Carillon has and Alertmanager lacks.
 
 use std::{cell::RefCell, collections::BTreeSet, sync::Arc};
 
@@ -10,7 +10,7 @@ use super::{
     functions,
 };
 
-/// The functions that `source` calls and Alertmanager lacks, in the order of their names.
+/// Returns the sorted names of the functions that `source` calls and Alertmanager lacks.
 #[must_use]
 pub fn own_functions(source: &str) -> Vec<String> {
     let called = RefCell::new(BTreeSet::new());
@@ -30,7 +30,7 @@ pub fn uses_new_alerts(source: &str) -> bool {
     parse::parse("", source, &|_| true).is_ok_and(|trees| trees.values().any(|tree| tree.root.iter().any(in_node)))
 }
 
-/// Recurses as deep as the parser lets blocks nest.
+/// Whether `node` reads `.Alerts.New`. The recursion is bounded by the parser's nesting limit.
 fn in_node(node: &Node) -> bool {
     match node {
         Node::Action(pipe) => in_pipe(pipe),
@@ -55,7 +55,7 @@ fn in_operand(operand: &Operand) -> bool {
     }
 }
 
-/// `.Labels.New` is a label.
+/// Whether the field path `names` may end in `.Alerts.New`. A path such as `.Labels.New` reads a label instead.
 fn in_path(names: &[Arc<str>]) -> bool {
     let Some((last, before)) = names.split_last() else { return false };
     &**last == "New" && before.last().is_none_or(|owner| &**owner == "Alerts" || owner.starts_with('$'))

@@ -1,11 +1,11 @@
-//! Upper, lower and title case as Go and its text library do them.
+//! Converts text to upper, lower and title case as Go and its text library do.
 
-/// `strings.ToUpper`: one code point for one.
+/// Implements Go's `strings.ToUpper`, which maps each code point to exactly one code point.
 pub fn upper(text: &str) -> String {
     text.chars().map(simple_upper).collect()
 }
 
-/// `strings.ToLower`: one code point for one, no final sigma.
+/// Implements Go's `strings.ToLower`, which maps each code point to exactly one code point and has no final sigma.
 pub fn lower(text: &str) -> String {
     text.chars().map(simple_lower).collect()
 }
@@ -14,7 +14,8 @@ fn simple_upper(c: char) -> char {
     let mut full = c.to_uppercase();
     match (full.next(), full.next()) {
         (Some(upper), None) => upper,
-        // Greek with iota below: the full form is two letters, the simple one a title letter.
+        // For Greek letters with a subscript iota, the full mapping gives two letters, and the simple one a title-case
+        // letter.
         _ => match u32::from(c) {
             code @ (0x1f80..=0x1f87 | 0x1f90..=0x1f97 | 0x1fa0..=0x1fa7) => char::from_u32(code + 8).unwrap_or(c),
             code @ (0x1fb3 | 0x1fc3 | 0x1ff3) => char::from_u32(code + 9).unwrap_or(c),
@@ -33,7 +34,7 @@ fn simple_lower(c: char) -> char {
     }
 }
 
-/// American English title case: the first letter of each word, the rest in lower case.
+/// Converts `text` to American English title case: the first letter of each word in upper case, the rest in lower case.
 pub fn title(text: &str) -> String {
     let chars: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
@@ -53,7 +54,8 @@ pub fn title(text: &str) -> String {
     out
 }
 
-/// Letters, digits, underscores, and punctuation that may occur inside a word.
+/// Returns the index after the word that begins at `start`. A word consists of letters, digits, underscores and inner
+/// punctuation.
 fn word_end(chars: &[char], start: usize) -> usize {
     let mut at = start;
     while chars.get(at).is_some_and(|c| is_word(*c) || joins_neighbours(chars, at)) {
@@ -86,7 +88,7 @@ fn is_word(c: char) -> bool {
     c.is_alphanumeric() || c == '_' || is_mark(c)
 }
 
-/// Combining marks of the common blocks stay with their letter.
+/// Whether `c` is a combining mark of the common Unicode blocks, which belongs to the preceding letter.
 fn is_mark(c: char) -> bool {
     matches!(u32::from(c), 0x300..=0x36f | 0x483..=0x489 | 0x1ab0..=0x1aff | 0x1dc0..=0x1dff | 0x20d0..=0x20ff | 0xfe00..=0xfe0f | 0xfe20..=0xfe2f | 0x200d)
 }

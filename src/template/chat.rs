@@ -1,4 +1,4 @@
-//! The markup of chats: the template functions `chatEscape` and `chatLink`.
+//! Escapes text and writes links in each chat's markup, for the template functions `chatEscape` and `chatLink`.
 
 use std::{fmt::Write as _, str::FromStr};
 
@@ -6,9 +6,9 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::html_escaped;
 
-/// Invisible, and breaks up markup for which a chat has no escape.
+/// An invisible character that is inserted to disable markup for which a chat has no escape.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
-/// What ends a link, or starts other markup, in one of the chats.
+/// The characters that are percent-encoded in a URL, because they end a link or start other markup in some chat.
 const UNSAFE_IN_LINK: &AsciiSet =
     &CONTROLS.add(b' ').add(b'"').add(b'(').add(b')').add(b'*').add(b'<').add(b'>').add(b'\\').add(b'`').add(b'|');
 
@@ -19,7 +19,7 @@ pub enum Markup {
     Feishu,
     WeCom,
     GoogleChat,
-    /// HTML.
+    /// Matrix's markup, which is HTML.
     Matrix,
     /// Messages of the type `text`, in which only mentions have a meaning.
     Text,
@@ -51,14 +51,14 @@ impl Markup {
         }
     }
 
-    /// Markup that shows `text` literally, without its indentation and empty lines.
+    /// Escapes `text` so that the chat shows it literally. Indentation and empty lines are removed.
     #[must_use]
     pub fn escape(self, text: &str) -> String {
         let lines = text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty());
         lines.map(|line| self.escape_line(line)).collect::<Vec<_>>().join(self.line_break())
     }
 
-    /// A link; empty unless `url` is an HTTP or HTTPS URL.
+    /// Returns a link to `url` with the label `text`, or an empty string unless `url` is an HTTP or HTTPS URL.
     #[must_use]
     pub fn link(self, text: &str, url: &str) -> String {
         if !url.starts_with("http://") && !url.starts_with("https://") {
@@ -104,7 +104,8 @@ impl Markup {
         out
     }
 
-    /// An escape would become part of the link. A percent-encoded character is no markup, and leads to the same page.
+    /// Appends `c`, which is inside a URL, and percent-encodes it if it could be read as markup. The link then still
+    /// leads to the same page, whereas a markup escape would become part of it.
     fn push_in_url(self, out: &mut String, before: char, c: char, after: char) {
         let is_in_word = before.is_ascii_alphanumeric() && after.is_ascii_alphanumeric();
         let is_markup = match c {
@@ -136,7 +137,7 @@ impl Markup {
                 // Writing to a String does not fail.
                 let _ = write!(out, "&#{};", u32::from(c));
             }
-            // These two have no escapes, so full-width forms replace what they would interpret.
+            // These two chats have no escapes, so full-width forms replace the characters that they would interpret.
             (Markup::WeCom | Markup::GoogleChat, '<') => out.push('＜'),
             (Markup::WeCom | Markup::GoogleChat, '`') => out.push('｀'),
             (Markup::WeCom | Markup::GoogleChat, '*') if !is_spaced => out.push('＊'),
@@ -151,7 +152,7 @@ impl Markup {
     }
 }
 
-/// The bytes of the HTTP or HTTPS URL that `text` begins with; 0 if there is none.
+/// Returns the length in bytes of the HTTP or HTTPS URL at the start of `text`, or 0 if there is none.
 #[must_use]
 pub fn url_length(text: &str) -> usize {
     if !text.starts_with("http://") && !text.starts_with("https://") {

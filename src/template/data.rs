@@ -19,13 +19,13 @@ use crate::{
     base::clock::Time,
 };
 
-/// The data of one notification. Made once, rendered many times; cheap to clone.
+/// The template data of one notification. It is built once, rendered many times, and cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Data {
-    /// With regular-expression characters escaped, as templates see it.
+    /// The receiver's name, regex-quoted as templates see it.
     pub receiver: Arc<str>,
     pub status: Arc<str>,
-    /// A list of alerts, as a value.
+    /// The alerts, as a `Value::List`.
     alerts: Value,
     pub notification_reason: Arc<str>,
     pub group_labels: Labels,
@@ -33,23 +33,24 @@ pub struct Data {
     pub common_annotations: Labels,
     pub route_labels: Labels,
     pub external_url: Arc<str>,
-    /// For DingTalk only: `.AtMobiles` of prometheus-webhook-dingtalk's templates.
+    /// The phone numbers to mention, which prometheus-webhook-dingtalk's templates read as `.AtMobiles`. `None` for
+    /// every integration but DingTalk.
     pub at_mobiles: Option<Arc<[String]>>,
 }
 
 /// The input for [`Data`].
 #[derive(Clone, Copy, Debug)]
 pub struct DataSource<'a> {
-    /// As configured.
+    /// The receiver's name as configured, without quoting.
     pub receiver: &'a str,
     /// `firing` or `resolved`.
     pub status: &'a str,
     pub reason: &'a str,
     pub group_labels: &'a Labels,
     pub route_labels: &'a Labels,
-    /// Only those that the notification is about.
+    /// The alerts of this notification, which may be fewer than the group has.
     pub alerts: &'a [Alert],
-    /// For each of the first alerts, whether the last notification had it as firing.
+    /// For each of `alerts`, by index, whether the previous notification listed it as firing. A missing entry means no.
     pub known: &'a [bool],
     pub external_url: &'a Arc<str>,
     /// Alerts that end after this time are firing.
@@ -63,15 +64,16 @@ pub struct AlertData {
     pub labels: Labels,
     pub annotations: Labels,
     pub starts_at: Moment,
-    /// Go's zero time while it fires.
+    /// The alert's end, or Go's zero time while it is firing.
     pub ends_at: Moment,
     pub generator_url: Arc<str>,
     pub fingerprint: Arc<str>,
-    /// Not a field for templates, so that an alert prints as in Alertmanager.
+    /// Whether the alert is new, still firing or resolved. Templates cannot read it as a field, so that an alert prints
+    /// as in Alertmanager.
     pub rank: Rank,
 }
 
-/// The order in which alerts get room in a text that is cut.
+/// An alert's priority in a text that has to be cut: new alerts come first, and resolved ones last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
     New,
@@ -93,7 +95,6 @@ impl Rank {
 }
 
 impl Data {
-    /// The data of a notification.
     #[must_use]
     pub fn new(source: &DataSource<'_>) -> Self {
         let known = source.known.iter().copied().chain(std::iter::repeat(false));
@@ -114,7 +115,8 @@ impl Data {
         }
     }
 
-    /// A copy with at most `count` alerts. If that leaves some out, they are taken in the order of [`Rank`].
+    /// Returns a copy with at most `count` alerts. If some have to be dropped, the others are listed in the order of
+    /// [`Rank`].
     #[must_use]
     pub fn with_first(&self, count: usize) -> Self {
         if count >= self.listed().len() {
@@ -123,26 +125,26 @@ impl Data {
         self.with_listed(self.ranked().take(count))
     }
 
-    /// A copy with one more alert at the end.
+    /// Returns a copy with `alert` appended to the alerts.
     #[must_use]
     pub fn with_added(&self, alert: &Alert, is_known: bool, now: Time) -> Self {
         let added = Value::Alert(AlertData::new(alert, is_known, now).into());
         self.with_listed(self.listed().iter().chain([&added]))
     }
 
-    /// A copy in the order of [`Rank`].
+    /// Returns a copy with the alerts in the order of [`Rank`]: new, still firing, resolved.
     #[must_use]
     pub fn with_new_first(&self) -> Self {
         self.with_listed(self.ranked())
     }
 
-    /// A copy with the alert that is listed first, whatever its rank is.
+    /// Returns a copy with only the first alert of the list, whatever its rank is.
     #[must_use]
     pub fn with_first_listed(&self) -> Self {
         self.with_listed(self.listed().iter().take(1))
     }
 
-    /// A copy whose last alert comes first.
+    /// Returns a copy with the alerts in reverse order.
     #[must_use]
     pub fn reversed(&self) -> Self {
         self.with_listed(self.listed().iter().rev())
@@ -161,12 +163,13 @@ impl Data {
         })
     }
 
-    /// The common labels and annotations are not recomputed.
+    /// Returns a copy with the given `alerts`. The common labels and annotations are not recomputed.
     fn with_listed<'a>(&self, alerts: impl Iterator<Item = &'a Value>) -> Self {
         Data { alerts: Value::flat_list(ListKind::Alerts, alerts.cloned().collect()), ..self.clone() }
     }
 
-    /// Reads the JSON form, as `template render` does. Missing fields are empty, and names may have any case.
+    /// Parses the JSON that `template render` takes as data. Missing fields are empty, and field names are
+    /// case-insensitive.
     pub fn from_json(text: &str) -> Result<Self, serde_json::Error> {
         let data: JsonData = serde_json::from_value(with_lowercase_fields(serde_json::from_str(text)?))?;
         let are_new = !matches!(&*data.notification_reason, "repeat interval elapsed" | "some alerts resolved");
@@ -185,19 +188,20 @@ impl Data {
         })
     }
 
-    /// The JSON form, HTML-safe, without a newline: the result of `toJson .` and the start of a webhook's payload.
+    /// Returns the data as HTML-safe JSON without a newline. It equals the result of `toJson .`, and has the first
+    /// fields of a webhook's message.
     pub fn to_json(&self) -> Result<String, TemplateError> {
         json::to_json(&Value::Data(Arc::new(self.clone())), limits::TEXT_BYTES_MAX).map_err(TemplateError::new)
     }
 
-    /// The data for rendering route labels: the group's data without the notification's reason. As in
-    /// Alertmanager, `.RouteLabels` has the configured texts, which are not rendered.
+    /// Returns the data with which route labels are rendered. Its notification reason is `unknown`. As in Alertmanager,
+    /// `.RouteLabels` has the `configured` templates, unrendered.
     pub(super) fn before_route_labels(&self, configured: &[(&str, &str)]) -> Self {
         let route_labels = Labels::from_pairs(configured.iter().copied());
         Data { notification_reason: Arc::from("unknown"), route_labels, ..self.clone() }
     }
 
-    /// The fields in the order in which they print.
+    /// Returns the fields that templates see, in the order in which they print.
     pub(super) fn fields(&self) -> [(&'static str, Value); 9] {
         [
             ("Receiver", Value::Text(Arc::clone(&self.receiver))),
@@ -213,7 +217,7 @@ impl Data {
     }
 }
 
-/// Empty texts and no alerts.
+/// The default has empty strings and no alerts.
 impl Default for Data {
     fn default() -> Self {
         let none: Arc<str> = Arc::from("");
@@ -265,7 +269,7 @@ fn alert_list(alerts: impl IntoIterator<Item = AlertData>) -> Value {
     Value::flat_list(ListKind::Alerts, alerts.into_iter().map(|alert| Value::Alert(Arc::new(alert))).collect())
 }
 
-/// The pairs that are common to all sets.
+/// Returns the labels that have the same value in all `sets`.
 fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = sets.next() else {
         return Labels::default();
@@ -281,7 +285,7 @@ fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
     Labels::from_sorted(&shared)
 }
 
-/// `regexp.QuoteMeta`.
+/// Implements Go's `regexp.QuoteMeta`.
 fn regex_quoted(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -293,8 +297,8 @@ fn regex_quoted(text: &str) -> String {
     out
 }
 
-/// Go reads the fields of a structure in any case, and takes `null` for an absent one. Names of labels stay as they
-/// are.
+/// Lowercases the field names in `value` and removes null fields, because Go matches struct fields case-insensitively
+/// and treats `null` as absent. Label names are left unchanged.
 fn with_lowercase_fields(value: serde_json::Value) -> serde_json::Value {
     match value {
         serde_json::Value::Array(items) => items.into_iter().map(with_lowercase_fields).collect(),
@@ -341,7 +345,7 @@ struct JsonAlert {
     #[serde(rename = "generatorurl")]
     generator_url: String,
     fingerprint: String,
-    /// Only hand-written data has it.
+    /// Whether the alert is in `.Alerts.New`. Only hand-written data has this field.
     new: Option<bool>,
 }
 

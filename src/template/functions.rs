@@ -1,4 +1,5 @@
-//! The functions that Alertmanager adds to Go's, and ours for chats. Other names are passed on to `sprig`.
+//! The template functions that Alertmanager adds to Go's, and Carillon's own for chats. `sprig` handles all other
+//! names.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -54,7 +55,8 @@ pub fn signature(name: &str) -> Option<Signature> {
     Some(Signature { fixed, variadic })
 }
 
-/// Calls a function with arguments that fit its signature. `is_printed`: its result goes straight to the output.
+/// Calls the function `name`. `args` must match its signature. `is_printed` says whether the result goes directly to
+/// the output.
 pub fn call(name: &str, args: &[Value], is_printed: bool, environment: &mut Environment<'_>) -> Result<Value, String> {
     let text = |at: usize| args.get(at).and_then(Value::as_text).map_or("", |text| &**text);
     let moment = |at: usize| match args.get(at) {
@@ -100,14 +102,15 @@ pub fn call(name: &str, args: &[Value], is_printed: bool, environment: &mut Envi
     })
 }
 
-/// Where only the beginning of a text is wanted, JSON that is too long is cut, and ends the rendering.
+/// Implements `toJson`. If the caller wants only the beginning of the output, JSON that is too long is truncated, which
+/// ends the rendering.
 fn to_json(value: &Value, is_printed: bool, environment: &mut Environment<'_>) -> Result<String, String> {
     let wanted_bytes = environment.wanted_bytes;
     if wanted_bytes >= TEXT_BYTES_MAX {
         return json::to_json(value, TEXT_BYTES_MAX);
     }
 
-    // What `trunc` or `contains` makes of a long text may well fit.
+    // JSON that is passed on gets a larger budget, because the result of `trunc` or `contains` may still fit.
     let room = if is_printed { wanted_bytes } else { wanted_bytes.max(PASSED_JSON_BYTES) };
     let (text, is_cut) = json::beginning(value, room)?;
     environment.is_cut |= is_cut;
@@ -123,7 +126,8 @@ pub fn join(separator: &str, list: &Value) -> Result<Value, String> {
     }
 }
 
-/// A time plus a duration such as `-30m`, as Unix milliseconds. The two may come in either order.
+/// Implements `addDuration`: adds a duration such as `-30m` to a time, and returns Unix milliseconds. The two arguments
+/// may come in either order.
 fn add_duration(args: &[Value]) -> Result<Value, String> {
     let ([Value::Text(duration), Value::Time(time)] | [Value::Time(time), Value::Text(duration)]) = args else {
         let types: Vec<_> = args.iter().map(Value::type_name).collect();
@@ -163,7 +167,7 @@ fn backquoted(text: &str) -> String {
     if text.contains('`') { super::engine::ast::quoted(text) } else { format!("`{text}`") }
 }
 
-/// `Regexp.ReplaceAllString`.
+/// Implements Go's `Regexp.ReplaceAllString`.
 fn replace_all(regex: &Regex, replacement: &str, text: &str) -> Result<String, String> {
     let mut out = String::with_capacity(text.len());
     let mut copied = 0;
@@ -184,7 +188,8 @@ fn replace_all(regex: &Regex, replacement: &str, text: &str) -> Result<String, S
     Ok(out)
 }
 
-/// Go's replacement templates: `$1`, `${1}`, `$name` with the longest name, `$$`. Unknown groups are empty.
+/// Appends `replacement` to `out`, and expands `$1`, `${1}`, `$name` and `$$` as Go does. `$name` takes the longest
+/// possible name, and unknown groups expand to nothing.
 fn expand(out: &mut String, replacement: &str, captures: &Captures<'_>) {
     let mut rest = replacement;
     while let Some(dollar) = rest.find('$') {
@@ -197,7 +202,7 @@ fn expand(out: &mut String, replacement: &str, captures: &Captures<'_>) {
         }
 
         let Some((name, after)) = group_name(rest) else {
-            // Malformed: the dollar is text.
+            // In a malformed reference, the dollar sign is literal text.
             out.push('$');
             continue;
         };

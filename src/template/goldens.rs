@@ -45,7 +45,7 @@ fn render(case: &BTreeMap<String, Json>, sets: &BTreeMap<String, Json>) -> Resul
     if html { templates.html(text, &data) } else { templates.text(text, &data) }.map_err(|e| e.to_string())
 }
 
-/// What differs from the golden, if anything.
+/// Describes how `result` differs from `golden`, or returns `None` if it matches.
 fn check(golden: &Golden, result: &Result<String, String>) -> Option<String> {
     match (&golden.output, result) {
         // YAML readers disagree on how U+2028 folds.

@@ -24,7 +24,7 @@ pub struct Moment {
 pub enum Zone {
     Utc,
     Named(Tz),
-    /// Seconds east of UTC, and the abbreviation that was parsed with them.
+    /// A fixed offset in seconds east of UTC, and the abbreviation that was parsed with it, which may be empty.
     Fixed(i32, String),
 }
 
@@ -36,7 +36,7 @@ pub fn zero_time() -> Time {
 }
 
 impl Zone {
-    /// `time.LoadLocation`.
+    /// Implements Go's `time.LoadLocation`.
     pub fn load(name: &str) -> Result<Zone, String> {
         match name {
             "" | "UTC" => Ok(Zone::Utc),
@@ -50,7 +50,7 @@ impl Zone {
         if Tz::local() == Tz::UTC { Zone::Utc } else { Zone::Named(Tz::local()) }
     }
 
-    /// Seconds east of UTC and abbreviation at a moment.
+    /// Returns the zone's offset in seconds east of UTC, and its abbreviation, at the time `at`.
     fn offset(&self, at: Time) -> (i32, String) {
         match self {
             Zone::Utc => (0, "UTC".to_owned()),
@@ -62,7 +62,7 @@ impl Zone {
         }
     }
 
-    /// `Location.String`.
+    /// Implements Go's `Location.String`.
     pub fn name(&self) -> String {
         match self {
             Zone::Utc => "UTC".to_owned(),
@@ -77,7 +77,8 @@ impl Moment {
         Moment { at, zone: Zone::Utc }
     }
 
-    /// A time of an alert. As in Go, an offset that the machine's zone has then is that zone, with its abbreviation.
+    /// Converts an alert's time, with the `zone` in which it was posted. As in Go, an offset that equals the local
+    /// zone's at that time becomes the local zone, with its abbreviation.
     pub fn posted(at: Time, zone: crate::alert::Zone) -> Self {
         let zone = match zone.seconds() {
             Some(0) => Zone::Utc,
@@ -88,7 +89,7 @@ impl Moment {
         Moment { at, zone }
     }
 
-    /// Keeps the offset. As in Go, an offset other than UTC has no abbreviation.
+    /// Converts `at`, and keeps its UTC offset. As in Go, an offset other than UTC has no abbreviation.
     pub fn from_offset(at: DateTime<FixedOffset>) -> Self {
         let seconds = at.offset().local_minus_utc();
         let zone = if seconds == 0 { Zone::Utc } else { Zone::Fixed(seconds, String::new()) };
@@ -99,7 +100,8 @@ impl Moment {
         Moment { at: self.at, zone }
     }
 
-    /// Local date and time, seconds east of UTC, and the abbreviation (numeric if the zone has none).
+    /// Returns the local date and time, the offset in seconds east of UTC, and the zone's abbreviation. The
+    /// abbreviation is numeric if the zone has none.
     pub fn local(&self) -> (DateTime<FixedOffset>, i32, String) {
         let (seconds, mut name) = self.zone.offset(self.at);
         if name.is_empty() {
@@ -119,7 +121,7 @@ impl Moment {
         Moment { at, zone: self.zone.clone() }
     }
 
-    /// `t - other` in nanoseconds; saturates as Go's does.
+    /// Returns `self - other` in nanoseconds. The result saturates, as in Go.
     pub fn since(&self, other: &Moment) -> i64 {
         let difference = self.at - other.at;
         difference.num_nanoseconds().unwrap_or(if difference < TimeDelta::zero() { i64::MIN } else { i64::MAX })
@@ -129,7 +131,7 @@ impl Moment {
         self.at == zero_time()
     }
 
-    /// `Time.Truncate`, or `Time.Round` if `nearest`. `unit` is in nanoseconds.
+    /// Implements Go's `Time.Truncate`, or `Time.Round` if `nearest` is set. `unit` is in nanoseconds.
     pub fn rounded(&self, unit: i64, nearest: bool) -> Self {
         if unit <= 0 {
             return self.clone();
@@ -158,7 +160,7 @@ impl Moment {
         Moment { at: moved.map_or(self.at, |naive| naive.and_utc()), zone: self.zone.clone() }
     }
 
-    /// `GoString`.
+    /// Implements Go's `Time.GoString`.
     pub fn go_text(&self) -> String {
         let (local, _, _) = self.local();
         let zone = match &self.zone {
@@ -179,7 +181,7 @@ impl Moment {
         )
     }
 
-    /// RFC 3339 with nanoseconds, for JSON. Fails for years with more than four digits.
+    /// Formats the time for JSON, in RFC 3339 with nanoseconds. Fails for years outside 0 to 9999.
     pub fn json_text(&self) -> Result<String, String> {
         let (local, _, _) = self.local();
         if !(0..=9999).contains(&local.year()) {
@@ -196,7 +198,7 @@ impl fmt::Display for Moment {
     }
 }
 
-/// `1h0m0s`.
+/// Formats `nanos` as Go prints a duration, such as `1h0m0s`.
 pub fn duration_text(nanos: i64) -> String {
     format_go_duration(TimeDelta::nanoseconds(nanos))
 }

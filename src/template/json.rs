@@ -1,4 +1,4 @@
-//! Values as JSON, as Go's encoder writes it: compact, sorted keys, safe inside HTML.
+//! Serialises template values as Go's JSON encoder does: compact, with sorted keys, and safe inside HTML.
 
 use super::engine::{format::Out, value::Value};
 use crate::{
@@ -6,7 +6,7 @@ use crate::{
     go::{self, json::push_text},
 };
 
-/// `toJson`.
+/// Serialises `value` for `toJson`. Fails if the JSON is longer than `max` bytes.
 pub fn to_json(value: &Value, max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     write(&mut out, value)?;
@@ -16,7 +16,7 @@ pub fn to_json(value: &Value, max: usize) -> Result<String, String> {
     Ok(out.text)
 }
 
-/// `toJson` for a text of which only about `wanted_bytes` are needed. Also returns whether the JSON is cut off.
+/// Serialises `value` for `toJson`, but stops at about `wanted_bytes`. Also returns whether the JSON was truncated.
 pub fn beginning(value: &Value, wanted_bytes: usize) -> Result<(String, bool), String> {
     let mut out = Out::new(wanted_bytes);
     write(&mut out, value)?;

@@ -25,12 +25,12 @@ const MONTHS: [&str; 12] = [
 ];
 const DAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-/// `time.Month.String`.
+/// Implements Go's `time.Month.String`.
 pub fn month_name(month: i64) -> String {
     name_at(&MONTHS, month - 1).map_or_else(|| format!("%!Month({month})"), str::to_owned)
 }
 
-/// `time.Weekday.String`.
+/// Implements Go's `time.Weekday.String`.
 pub fn weekday_name(day: i64) -> String {
     name_at(&DAYS, day).map_or_else(|| format!("%!Weekday({day})"), str::to_owned)
 }
@@ -39,7 +39,7 @@ fn name_at(names: &[&'static str], index: i64) -> Option<&'static str> {
     usize::try_from(index).ok().and_then(|index| names.get(index)).copied()
 }
 
-/// `+0200`: printed for a zone without an abbreviation.
+/// Formats an offset of `seconds` like `+0200`, which is printed for a zone without an abbreviation.
 pub fn numeric_zone(seconds: i32) -> String {
     let mut out = String::new();
     push_offset(&mut out, seconds, false, true, false);
@@ -72,14 +72,15 @@ enum Element {
     UpperPm,
     LowerPm,
     ZoneName,
-    /// `Z07:00` and its variants print `Z` for UTC. Colons, minutes and seconds follow from the length.
+    /// A UTC offset, such as `-0700` or `Z07:00`. With `z`, UTC prints as `Z`. The other fields say which parts the
+    /// layout has.
     Offset {
         z: bool,
         colon: bool,
         minutes: bool,
         seconds: bool,
     },
-    /// `.000` and its variants. With nines, trailing zeros are removed.
+    /// Fractional seconds, such as `.000`. If the layout has nines, `trims` is set and trailing zeros are removed.
     Fraction {
         digits: usize,
         trims: bool,
@@ -87,7 +88,7 @@ enum Element {
     },
 }
 
-/// Longer elements come before their prefixes.
+/// The spelling of each layout element. Longer spellings come before their prefixes.
 const ELEMENTS: [(&str, Element); 33] = [
     ("January", Element::LongMonth),
     ("Jan", Element::ShortMonth),
@@ -125,7 +126,7 @@ const ELEMENTS: [(&str, Element); 33] = [
 ];
 const HOUR_ONLY_Z: Element = Element::Offset { z: true, colon: false, minutes: false, seconds: false };
 
-/// The text before the next element, the element, and the rest of the layout.
+/// Splits `layout` into the text before its next element, that element, and the rest. `None` if no element is left.
 fn split(layout: &str) -> Option<(&str, Element, &str)> {
     for (at, c) in layout.char_indices() {
         let rest = layout.get(at..).unwrap_or("");
@@ -173,7 +174,7 @@ fn fraction_at(rest: &str) -> Option<(Element, usize)> {
     Some((element, digits + 1))
 }
 
-/// `Time.Format`.
+/// Implements Go's `Time.Format`.
 pub fn format(moment: &Moment, layout: &str) -> String {
     let (local, offset, zone) = moment.local();
     let mut out = String::with_capacity(layout.len() + 8);
@@ -259,7 +260,7 @@ fn push_fraction(out: &mut String, nanos: u32, digits: usize, trims: bool, comma
     out.push_str(&text);
 }
 
-/// `time.Parse`: UTC where the text names no zone.
+/// Implements Go's `time.Parse`. A `text` without a zone is in UTC.
 pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
     let failure = |part: &str, element: &str| {
         format!(
@@ -370,7 +371,7 @@ impl Parts {
         Some(rest)
     }
 
-    /// Seconds may carry a fraction that the layout does not mention.
+    /// Parses a fraction after the seconds, which Go accepts even if the layout has none. Returns the rest of the text.
     fn implied_fraction<'a>(&mut self, rest: &'a str, after: &str) -> Option<&'a str> {
         let expected = matches!(split(after), Some(("", Element::Fraction { .. }, _)));
         let present = rest.starts_with(['.', ',']) && rest.as_bytes().get(1).is_some_and(u8::is_ascii_digit);
@@ -491,7 +492,7 @@ impl Parts {
     }
 }
 
-/// Between `min` and `max` digits.
+/// Parses between `min` and `max` digits at the start of `text`. Returns the rest of the text and the number.
 fn digits(text: &str, min: usize, max: usize) -> Option<(&str, u32)> {
     let found = text.bytes().take(max).take_while(u8::is_ascii_digit).count();
     if found < min {
@@ -502,7 +503,8 @@ fn digits(text: &str, min: usize, max: usize) -> Option<(&str, u32)> {
     Some((rest, digits.parse().ok()?))
 }
 
-/// Parses a full or three-letter name, ignoring case, to its index in the list.
+/// Parses one of `names`, or its first three letters if `short` is set, ignoring case. Returns the rest of `text` and
+/// the name's index.
 fn named<'a>(text: &'a str, names: &[&'static str], short: bool) -> Option<(&'a str, u32)> {
     for (i, name) in names.iter().enumerate() {
         let name = if short { name.get(..3)? } else { name };

@@ -1,11 +1,11 @@
 //! Go's `text/template` and `html/template` over the notification data.
 //!
-//! Renders template files and configured strings with the [`Data`] of a notification. Errors have Go's text and
-//! the position in the template. Everything a template can do is bounded (nesting, steps, sizes), so that a configured
-//! string can neither hang nor exhaust the process. This module knows nothing of receivers or of sending.
+//! Renders template files and configured strings with the [`Data`] of a notification. Errors have Go's wording and the
+//! position in the template. Nesting, steps and sizes are bounded, so that a configured string can neither hang the
+//! process nor exhaust its memory. This module knows nothing of receivers or of sending.
 //!
-//! `engine` is the language, `functions` has Alertmanager's additions, `sprig` has those named after Sprig's, and `set`
-//! keeps the named templates.
+//! `engine` implements the language, `functions` has Alertmanager's functions, `sprig` has those that are borrowed from
+//! the Sprig library, and `set` stores the named templates.
 
 mod additions;
 mod casing;
@@ -36,7 +36,7 @@ use self::engine::{builtins, exec, html, limits, parse};
 use crate::{alert::Labels, base::clock::Clock};
 use set::{Program, Set};
 
-/// An error with Go's text: `template: x.tmpl:3: function "nope" not defined`.
+/// A parse or execution error in Go's wording, such as `template: x.tmpl:3: function "nope" not defined`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct TemplateError {
@@ -63,7 +63,8 @@ impl TemplateError {
     }
 }
 
-/// A rendered text, or its beginning.
+/// The output of a template. If `is_whole` is false, rendering stopped at a size limit, and `text` is only the
+/// beginning.
 #[derive(Clone, Debug)]
 pub struct Rendered {
     pub text: String,
@@ -77,20 +78,20 @@ impl Rendered {
     }
 }
 
-/// The loaded template set: the shipped definitions, then those of the user's files, later ones winning.
+/// The loaded templates: the built-in definitions, and those from the user's files. Later definitions win.
 ///
-/// Configured strings are rendered against it. Their parsed form is kept by their text, since the same few
-/// strings are rendered for every notification.
+/// Template strings from the configuration are rendered against this set. Their parsed form is cached, because the same
+/// few strings are rendered for every notification.
 pub struct Templates {
     set: Arc<Set>,
     clock: Clock,
     parsed: Mutex<Parsed>,
 }
 
-/// A cache of parsed configured strings. The one that was unused for longest is evicted first.
+/// An LRU cache of parsed template strings from the configuration.
 #[derive(Default)]
 struct Parsed {
-    /// With the value of `uses` at the last use.
+    /// The parsed program for each source text, with the value that `uses` had at its last use.
     by_source: HashMap<Box<str>, (Arc<Program>, u64)>,
     uses: u64,
 }
@@ -127,8 +128,8 @@ impl Clone for Templates {
 }
 
 impl Templates {
-    /// The shipped templates and every file that the globs match (in their order, matches of one sorted).
-    /// A glob without a match is fine.
+    /// Loads the built-in templates and every file that `globs` match. The globs are read in order, and the matches of
+    /// each are sorted. A glob without a match is no error.
     pub fn load(globs: &[PathBuf]) -> Result<Self, TemplateError> {
         let mut set = Set::shipped()?;
         set.add_globs(globs)?;
@@ -141,7 +142,7 @@ impl Templates {
         globs.iter().flat_map(|pattern| set::matches(pattern).unwrap_or_default()).collect()
     }
 
-    /// The shipped templates and the given files: name and text.
+    /// Loads the built-in templates and `files`, which are pairs of name and content.
     pub fn from_texts<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, TemplateError> {
         let mut set = Set::shipped()?;
         for (name, text) in files {
@@ -154,21 +155,23 @@ impl Templates {
         Templates { set: Arc::new(set), clock: Clock::system(), parsed: Mutex::default() }
     }
 
-    /// `now` and `since` read this clock.
+    /// Sets the clock that the template functions `now` and `since` read.
     #[must_use]
     pub fn with_clock(mut self, clock: Clock) -> Self {
         self.clock = clock;
         self
     }
 
-    /// Whether `source` only calls a shipped template, as the defaults of settings do.
+    /// Whether `source` is just a call of a built-in template that the user has not redefined, as the defaults of
+    /// settings are.
     #[must_use]
     pub fn is_default(&self, source: &str) -> bool {
         let name = source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
         name.is_some_and(|name| self.set.is_shipped(name))
     }
 
-    /// Whether `source` can call a template that the user has defined or redefined, and that reads the alerts.
+    /// Whether `source` can call a template that the user has defined or redefined, and that reads the alerts. Such a
+    /// template may list any of the alerts.
     #[must_use]
     pub fn has_own_list(&self, source: &str) -> bool {
         let has_call = source.contains("{{") && (source.contains("template") || source.contains("block"));
@@ -180,8 +183,7 @@ impl Templates {
         Ok(self.text_within(source, data, usize::MAX)?.text)
     }
 
-    /// As [`Templates::text`], but stops once the text has more than `bytes`, so that a large group costs no more than
-    /// that.
+    /// Like [`Templates::text`], but stops once the output exceeds `bytes`, which bounds the cost of a large group.
     pub fn text_within(&self, source: &str, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         // Most configured strings have no action at all.
         if !source.contains("{{") {
@@ -197,7 +199,7 @@ impl Templates {
         Ok(self.html_within(source, data, usize::MAX)?.text)
     }
 
-    /// As [`Templates::text_within`], for HTML.
+    /// Like [`Templates::text_within`], for HTML.
     pub fn html_within(&self, source: &str, data: &Data, bytes: usize) -> Result<Rendered, TemplateError> {
         if source.is_empty() {
             return Ok(Rendered::whole(String::new()));
@@ -207,8 +209,8 @@ impl Templates {
         html::render(&self.set, &program, data, &self.clock, bytes)
     }
 
-    /// Renders a route's configured labels against the group's data. They may name each other through
-    /// `routeLabels`. A label that fails is left out and its error returned beside its name.
+    /// Renders a route's `configured` labels with the group's `data`. A label may refer to another through
+    /// `routeLabels`. Labels that fail are left out, and are returned with their errors.
     #[must_use]
     pub fn route_labels(&self, configured: &[(&str, &str)], data: &Data) -> (Labels, Vec<(String, TemplateError)>) {
         set::render_route_labels(self, configured, data)
@@ -229,11 +231,11 @@ impl Templates {
     }
 }
 
-/// Checks that `source` parses with only Go's own functions, as a webhook's URL must at load
-/// (tests/alertmanager/receivers.md).
+/// Checks that `source` parses with only Go's built-in functions, as a webhook's URL must when the configuration is
+/// loaded (tests/alertmanager/receivers.md).
 ///
 /// # Errors
-/// The syntax error. It quotes nothing of `source`, which may be a secret, except names of known functions.
+/// Returns the syntax error. `source` may be a secret, so the error quotes nothing of it but names of known functions.
 pub fn check_builtin_syntax(source: &str) -> Result<(), TemplateError> {
     parse::parse("", source, &functions::is_known).map_err(TemplateError::without_source)?;
     parse::parse("", source, &builtins::is_builtin).map(drop)

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{alert::Labels, base::files};
 
-/// The shipped definitions, plain texts, the mail body and chat messages.
+/// The files with the built-in templates: for plain texts, the mail body and chat messages.
 const SHIPPED: [(&str, &str); 3] = [
     ("default.tmpl", include_str!("default.tmpl")),
     ("email.tmpl", include_str!("email.tmpl")),
@@ -33,12 +33,12 @@ const SHIPPED: [(&str, &str); 3] = [
 #[derive(Default)]
 pub struct Set {
     trees: BTreeMap<Arc<str>, Arc<Tree>>,
-    /// Names whose shipped definition has not been replaced.
+    /// The names of the built-in templates that the user has not redefined.
     shipped: BTreeSet<Arc<str>>,
 }
 
 impl Set {
-    /// A set with the shipped templates.
+    /// Returns a set with the built-in templates.
     pub fn shipped() -> Result<Self, TemplateError> {
         let mut set = Set::default();
         for (name, text) in SHIPPED {
@@ -53,7 +53,7 @@ impl Set {
         self.trees.len()
     }
 
-    /// Adds a file's definitions and the file itself under its name.
+    /// Parses the file `text`, and adds its definitions. The file's own body is added under `name`.
     pub fn add(&mut self, name: &str, text: &str) -> Result<(), TemplateError> {
         for (name, tree) in parse::parse(name, text, &functions::is_known)? {
             if !tree.is_empty() {
@@ -64,7 +64,7 @@ impl Set {
         Ok(())
     }
 
-    /// Adds every file that the globs match: globs in their order, the matches of one sorted.
+    /// Adds every file that `globs` match. The globs are read in order, and the matches of each are sorted.
     pub fn add_globs(&mut self, globs: &[PathBuf]) -> Result<(), TemplateError> {
         for pattern in globs {
             for path in matches(pattern)? {
@@ -90,7 +90,7 @@ impl Set {
     }
 }
 
-/// Go's rule: an empty body never replaces another.
+/// Stores `tree` under `name`. As in Go, an empty body never replaces an existing definition.
 fn replace(trees: &mut BTreeMap<Arc<str>, Arc<Tree>>, name: Arc<str>, tree: Arc<Tree>) {
     if !tree.is_empty() || !trees.contains_key(&name) {
         trees.insert(name, tree);
@@ -124,11 +124,11 @@ fn collapse_stars(pattern: &str) -> String {
     out
 }
 
-/// A parsed configured string: its body and its definitions, which only it can use.
+/// A parsed template string from the configuration: its body, and the templates that it defines for its own use.
 pub struct Program {
     main: Arc<Tree>,
     local: Trees,
-    /// The result of the HTML analysis, computed on first use.
+    /// The cached result of the escaping analysis for HTML. It is `None` until the first rendering as HTML.
     pub(super) plan: Mutex<Option<Result<Arc<html::Plan>, TemplateError>>>,
 }
 
@@ -143,7 +143,8 @@ impl Program {
         &self.main
     }
 
-    /// See [`Templates::has_own_list`]. A shipped template counts as the user's own if one of theirs calls it.
+    /// Whether this program can call a user-defined template that reads the alerts. A built-in template counts as
+    /// user-defined if a user-defined one calls it. See [`Templates::has_custom_list`].
     pub fn has_own_list(&self, set: &Set) -> bool {
         let reads_alerts = |pipe: &Pipe| ["Alerts", "toJson"].iter().any(|word| pipe.to_string().contains(word));
 
@@ -173,7 +174,8 @@ impl Program {
         false
     }
 
-    /// A template by name: the string's own first, unless it is empty and the set has it.
+    /// Looks up the template `name`. The program's own definition takes precedence, unless it is empty and `set` has
+    /// one.
     pub fn find<'a>(&'a self, set: &'a Set, name: &str) -> Option<&'a Tree> {
         if name.is_empty() {
             return Some(&self.main);
@@ -242,7 +244,7 @@ impl Rendering<'_> {
     }
 }
 
-/// See [`Templates::route_labels`].
+/// Renders a route's `configured` labels. See [`Templates::route_labels`].
 pub fn render_route_labels(
     templates: &Templates,
     configured: &[(&str, &str)],

@@ -333,7 +333,7 @@ fn an_analysis_that_got_no_thread_is_tried_again() {
     assert_eq!(templates.html(source, &data()).unwrap(), "<b>1</b>");
 }
 
-/// Fragments of valid and invalid templates.
+/// Generates fragments of valid and invalid templates.
 fn piece() -> impl Strategy<Value = String> {
     let words = [
         "{{",
@@ -416,7 +416,7 @@ fn piece() -> impl Strategy<Value = String> {
     prop_oneof![8 => prop::sample::select(words.to_vec()).prop_map(str::to_owned), 1 => any::<String>()]
 }
 
-/// Valid templates, for mutating.
+/// Valid templates, from which the mutated ones are generated.
 const SEEDS: [&str; 6] = [
     r#"{{ define "__subject" }}[{{ .Status | toUpper }}]{{ end }}{{ template "slack.default.title" . }}"#,
     r#"{{ range $i, $a := .Alerts }}{{ if gt $i 0 }}, {{ else }}{{ continue }}{{ end }}{{ $a.Labels.SortedPairs.Values | toJson }}{{ end }}"#,
@@ -442,7 +442,7 @@ fn mutated() -> impl Strategy<Value = String> {
         })
 }
 
-/// Renders in both engines, on the small stack of a test thread.
+/// Renders `source` as text and as HTML, on the small stack of a test thread.
 fn render_both(templates: &Templates, data: &Data, source: &str) {
     // Only a panic would be a failure.
     let _ = templates.text(source, data);
@@ -467,7 +467,7 @@ proptest! {
     }
 }
 
-/// A long run that prints its speed: `cargo test -- --ignored a_million`.
+/// Fuzzes the engine for minutes, and prints its speed. Run it with `cargo test -- --ignored a_million`.
 #[test]
 #[ignore = "takes minutes"]
 #[allow(clippy::disallowed_methods, reason = "measures real time")]

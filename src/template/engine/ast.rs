@@ -1,4 +1,4 @@
-//! The tree of one template. Its `Display` is Go's: error messages quote it.
+//! The syntax tree of a template. Its `Display` output matches Go's, because error messages quote it.
 
 use std::{fmt, sync::Arc};
 
@@ -9,14 +9,14 @@ pub type Pos = usize;
 #[derive(Debug)]
 pub struct Tree {
     pub name: Arc<str>,
-    /// The name (possibly empty) and text of the file it was parsed from, for error positions.
+    /// The name (possibly empty) of the file that the tree was parsed from. It and `source` give errors their position.
     pub parse_name: Arc<str>,
     pub source: Arc<str>,
     pub root: Vec<Node>,
 }
 
 impl Tree {
-    /// `file:line:column` of an offset, the column counted in bytes from 0, as Go prints it.
+    /// Returns `file:line:column` for the offset `pos`. The column counts bytes from 0, as in Go.
     pub fn location(&self, pos: Pos) -> String {
         let before = self.source.get(..pos).unwrap_or(&self.source);
         let line = 1 + before.matches('\n').count();
@@ -24,7 +24,7 @@ impl Tree {
         format!("{}:{line}:{column}", self.parse_name)
     }
 
-    /// Only white space, comments and definitions: such a body never replaces another.
+    /// Whether the body has only white space, comments and definitions. Such a body never replaces another definition.
     pub fn is_empty(&self) -> bool {
         self.root.iter().all(|node| matches!(node, Node::Text { text, .. } if text.trim().is_empty()))
     }
@@ -49,11 +49,11 @@ pub struct Branch {
     pub otherwise: Option<Vec<Node>>,
 }
 
-/// `$x := a | b`: commands whose result is the last argument of the next.
+/// A pipeline, such as `$x := a | b`. The result of each command is the last argument of the next.
 #[derive(Debug)]
 pub struct Pipe {
     pub pos: Pos,
-    /// `=` rather than `:=`.
+    /// Whether the variables are assigned with `=` rather than declared with `:=`.
     pub assign: bool,
     pub declared: Vec<Arc<str>>,
     pub commands: Vec<Command>,
@@ -62,7 +62,7 @@ pub struct Pipe {
 #[derive(Debug)]
 pub struct Command {
     pub pos: Pos,
-    /// At least one.
+    /// The command's operands, of which there is at least one.
     pub args: Vec<Operand>,
 }
 
@@ -82,13 +82,13 @@ pub enum OperandKind {
         quoted: Arc<str>,
         text: Arc<str>,
     },
-    /// `.A.B`
+    /// A field path, such as `.A.B`.
     Field(Vec<Arc<str>>),
-    /// `$x.A.B`, the first with its `$`.
+    /// A variable with a field path, such as `$x.A.B`. The first name includes the `$`.
     Variable(Vec<Arc<str>>),
     Function(Arc<str>),
     Pipe(Box<Pipe>),
-    /// `(…).A.B`
+    /// A field path on another operand, such as `(…).A.B`.
     Chain(Box<Operand>, Vec<Arc<str>>),
 }
 
@@ -97,13 +97,13 @@ pub enum OperandKind {
 pub struct Number {
     pub text: Arc<str>,
     pub int: Option<i64>,
-    /// Too large for an `int`, but fits a `uint64`.
+    /// Whether the number is too large for an `int`, but fits a `uint64`.
     pub unsigned_only: bool,
     pub float: Option<f64>,
     pub complex: Option<(f64, f64)>,
 }
 
-/// A Go string literal, for error messages.
+/// Quotes `text` as a Go string literal, for error messages.
 pub fn quoted(text: &str) -> String {
     crate::go::text::quote(text)
 }

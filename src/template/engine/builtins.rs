@@ -1,4 +1,4 @@
-//! Go's own functions, except `and`, `or` and `call`, which evaluate their arguments themselves.
+//! Go's built-in template functions, except `and`, `or` and `call`, which evaluate their arguments themselves.
 
 use std::{cmp::Ordering, fmt::Write as _, sync::Arc};
 
@@ -70,7 +70,7 @@ fn length(value: &Value) -> Result<Value, String> {
     }))
 }
 
-/// An index within a list or string, up to and including its length.
+/// Converts `index` to a position in a list or string. Fails unless it is an integer from 0 to `length`, inclusive.
 fn bounded(index: &Value, length: usize) -> Result<usize, String> {
     match index {
         Value::Int(value, _) => usize::try_from(*value)
@@ -149,14 +149,15 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
         }
         value => {
             let text = value.as_text().map_or("", |text| text);
-            // Bytes, as in Go; a code point cut in two shows as the replacement character.
+            // Strings are sliced by bytes, as in Go. A code point that is cut in two becomes the replacement character.
             let cut = text.as_bytes().get(from..to).unwrap_or(&[]);
             Ok(Value::text(String::from_utf8_lossy(cut)))
         }
     }
 }
 
-/// The input of the escaping functions: a single string unchanged, anything else as `print` formats it.
+/// Joins `args` into the input of an escaping function. A single string is unchanged, and anything else is formatted as
+/// by `print`.
 pub fn joined_arguments(args: &[Value]) -> Result<String, String> {
     match args {
         [Value::Text(text)] => Ok(text.to_string()),

@@ -1,4 +1,4 @@
-//! `eq`, `ne`, `lt`, `le`, `gt`, `ge`.
+//! The comparison functions `eq`, `ne`, `lt`, `le`, `gt` and `ge`.
 
 use std::cmp::Ordering;
 
@@ -12,7 +12,7 @@ const MISSING: &str = "missing argument for comparison";
 const INCOMPATIBLE: &str = "incompatible types for comparison";
 const BAD_TYPE: &str = "invalid type for comparison";
 
-/// Whether the first equals any of the others.
+/// Whether the first of `args` equals any of the others.
 pub fn equal(args: &[Value]) -> Result<bool, String> {
     let Some((first, others)) = args.split_first() else {
         return Err(MISSING.to_owned());
@@ -106,7 +106,7 @@ fn equal_others(a: &Value, b: &Value) -> Result<bool, String> {
     }
 }
 
-/// Whether the first is less than the second; `None` if they are unordered (NaN).
+/// Returns the ordering of `a` and `b`, or `None` if one is NaN. Fails if their types cannot be ordered.
 pub fn order(a: &Value, b: &Value) -> Result<Option<Ordering>, String> {
     let basic = a.basic();
     if basic == Basic::Other || b.basic() == Basic::Other {

@@ -1,8 +1,8 @@
 //! Executes a template's tree.
 //!
-//! Blocks and template calls are frames on a stack of our own, so that deep recursion in a template ends in an
-//! error and not in a stack overflow; only the arguments of functions nest on the machine's stack, and the
-//! parser bounds those. Besides printing, a walk can be recorded: see [`Event`] and [`super::html`].
+//! Blocks and template calls are frames on an explicit stack, so that deep recursion in a template ends in an error and
+//! not in a stack overflow. Only the arguments of functions nest on the thread's stack, and the parser bounds those. A
+//! walk of the tree either prints its output, or records it for HTML escaping: see [`Event`] and [`super::html`].
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -34,7 +34,7 @@ pub trait RouteLabels {
     fn label(&self, name: &str) -> Result<String, String>;
 }
 
-/// Labels that are already rendered.
+/// Serves `routeLabels` from route labels that are already rendered.
 pub struct FinishedLabels<'a>(pub &'a Labels);
 
 impl RouteLabels for FinishedLabels<'_> {
@@ -50,10 +50,10 @@ pub struct Environment<'a> {
     regexes: HashMap<String, Regex>,
     steps: u64,
     bytes: u64,
-    /// The walk stops when it has printed more. `usize::MAX`: the caller needs the whole text.
+    /// The number of printed bytes after which rendering stops. It is `usize::MAX` if the caller needs the whole text.
     pub wanted_bytes: usize,
     printed_bytes: usize,
-    /// The walk has stopped for that reason.
+    /// Whether rendering has stopped early because the output exceeded `wanted_bytes`.
     pub is_cut: bool,
 }
 
@@ -99,7 +99,7 @@ impl<'a> Environment<'a> {
         Ok(regex)
     }
 
-    /// Counts work, and fails when a limit is exceeded.
+    /// Adds `steps` and `bytes` to the resources used. Fails if either total exceeds its limit.
     pub fn spend(&mut self, steps: usize, bytes: usize) -> Result<(), String> {
         self.steps = self.steps.saturating_add(steps as u64);
         self.bytes = self.bytes.saturating_add(bytes as u64);
@@ -114,7 +114,7 @@ impl<'a> Environment<'a> {
     }
 }
 
-/// A step of a recorded walk.
+/// One recorded step of a template's execution, which is replayed for HTML escaping.
 #[derive(Clone, Debug)]
 pub enum Event {
     /// The condition of an `if` or `with`.
@@ -125,13 +125,13 @@ pub enum Event {
     Print(Value),
 }
 
-/// The output of a walk.
+/// The output of a template's execution: its text, or the recorded steps for HTML escaping.
 pub enum Sink {
     Text(String),
     Record(Vec<Event>),
 }
 
-/// Renders as plain text.
+/// Renders `program` as plain text. Stops once the output exceeds `wanted_bytes`.
 pub fn render_text(
     set: &Set,
     program: &Program,
@@ -145,7 +145,7 @@ pub fn render_text(
     Ok(Rendered { text: if let Sink::Text(text) = sink { text } else { String::new() }, is_whole })
 }
 
-/// Walks and records instead of printing. Also returns whether the walk has reached the end.
+/// Executes `program`, and records its steps instead of printing. Also returns whether it ran to the end.
 pub fn record(
     set: &Set,
     program: &Program,
@@ -194,7 +194,7 @@ pub struct Walker<'t> {
     program: &'t Program,
     pub environment: Environment<'t>,
     frames: Vec<Frame<'t>>,
-    /// Innermost last; those below `base` belong to calling templates.
+    /// The variables in scope, the innermost last. Those before the index `base` belong to calling templates.
     pub variables: Vec<(Arc<str>, Value)>,
     pub base: usize,
     tree: &'t Tree,
@@ -242,7 +242,7 @@ enum Items {
 }
 
 impl Items {
-    /// Index or key, and element.
+    /// Returns the index or key, and the element, of iteration `at`. `None` after the last item.
     fn get(&self, at: usize) -> Option<(Value, Value)> {
         match self {
             Items::List(list) => list.items.get(at).map(|item| (Value::int(at), item.clone())),
@@ -258,7 +258,7 @@ impl Items {
 pub type Walked<T> = Result<T, TemplateError>;
 
 impl<'t> Walker<'t> {
-    /// An error at the expression being evaluated.
+    /// Returns an error with `message`, located at the expression being evaluated.
     pub fn error<T>(&self, message: impl AsRef<str>) -> Walked<T> {
         Err(TemplateError::new(format!(
             "template: {}: executing {} at <{}>: {}",
@@ -276,7 +276,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// In a recorded walk, the escaper applies `html` and `urlquery` at the end of an action.
+    /// Whether this walk is recorded for HTML. The escaper then applies a final `html` or `urlquery` of an action.
     pub fn records(&self) -> bool {
         matches!(self.sink, Sink::Record(_))
     }
@@ -300,7 +300,7 @@ impl<'t> Walker<'t> {
         Ok(())
     }
 
-    /// Continues until the given number of steps is exceeded or the template ends. Returns whether it ended.
+    /// Executes until the template ends, or until the total of steps exceeds `steps`. Returns whether it ended.
     fn run(&mut self, steps: u64) -> Walked<bool> {
         while !self.environment.is_cut
             && let Some(frame) = self.frames.last_mut()
@@ -379,7 +379,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// Leaves the blocks inside the innermost range, and skips the rest of its round.
+    /// Leaves the blocks inside the innermost range, and skips the rest of its iteration.
     fn continue_range(&mut self) {
         while let Some(frame) = self.frames.last_mut() {
             if matches!(frame.kind, Kind::Range(_)) {
@@ -433,7 +433,7 @@ impl<'t> Walker<'t> {
         self.otherwise(branch, dot, mark)
     }
 
-    /// Enters the `else` part. Without one, the variables declared since `mark` end here.
+    /// Enters the `else` part of `branch`. If there is none, drops the variables from the index `mark` on.
     fn otherwise(&mut self, branch: &'t Branch, dot: Value, mark: usize) -> Walked<()> {
         match &branch.otherwise {
             Some(nodes) => self.enter(nodes, dot, mark, Kind::Block),

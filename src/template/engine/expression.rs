@@ -70,7 +70,7 @@ impl Arguments<'_, '_> {
 }
 
 impl<'t> Walker<'t> {
-    /// Evaluates a pipeline and sets its variables. `is_printed`: its value goes straight to the output.
+    /// Evaluates `pipe`, and sets its variables. `is_printed` says whether its value goes directly to the output.
     pub fn pipeline(&mut self, dot: &Value, pipe: &'t Pipe, is_printed: bool) -> Walked<Value> {
         self.at = At::Pipe(pipe);
         let mut value: Option<Value> = None;
@@ -269,7 +269,8 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// A key of a map as a field; a missing one is the zero value of the map's elements.
+    /// Evaluates the field `name` as a key of the map `receiver`. A missing key gives the zero value of the map's
+    /// elements.
     fn map_entry(&mut self, receiver: &Value, name: &str, has_arguments: bool) -> Walked<Value> {
         let entry = match receiver {
             Value::Kv(labels) => Value::text(labels.get(name).unwrap_or("")),
@@ -335,7 +336,7 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// `and` and `or` stop at the first operand that decides the result, and return it.
+    /// Evaluates `and` or `or`: returns the first operand whose truth value is `stop_at`, or else the last operand.
     fn short_circuit(&mut self, dot: &Value, stop_at: bool, arguments: Arguments<'t, '_>) -> Walked<Value> {
         let mut value = Value::Nil;
         for operand in arguments.given {
@@ -347,7 +348,8 @@ impl<'t> Walker<'t> {
         Ok(arguments.piped.cloned().unwrap_or(value))
     }
 
-    /// No value is a function, so `call` always fails, with Go's error for a non-function.
+    /// Evaluates the function `call`. No value is a function here, so it always fails, with Go's error for a
+    /// non-function.
     fn call_value(&mut self, dot: &Value, call: At<'t>, arguments: Arguments<'t, '_>) -> Walked<Value> {
         let (first, shown) = match (arguments.given.first(), arguments.piped) {
             (Some(operand), _) => {
@@ -389,7 +391,7 @@ impl<'t> Walker<'t> {
         Ok(values)
     }
 
-    /// Evaluates an argument for a parameter or, without one, the start of a chain.
+    /// Evaluates `operand` as an argument of the type `param`. `param` is `None` for the start of a field chain.
     fn argument(&mut self, dot: &Value, param: Option<Param>, operand: &'t Operand) -> Walked<Value> {
         self.at = At::Operand(operand);
         let value = match &operand.kind {

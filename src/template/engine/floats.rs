@@ -65,8 +65,8 @@ fn print(out: &mut Out, value: f64, form: char, precision: Option<usize>, spec: 
     }
 }
 
-/// `strconv.FormatFloat` of a number that is finite and not negative; no precision: the shortest that reads
-/// back as the same number.
+/// Implements Go's `strconv.FormatFloat` for a finite, non-negative `value`. Without a `precision`, it returns the
+/// shortest text that parses back to the same number.
 pub fn unsigned(value: f64, form: char, precision: Option<usize>) -> String {
     match form {
         'e' | 'E' => scientific(value, form, precision),
@@ -83,7 +83,7 @@ pub fn unsigned(value: f64, form: char, precision: Option<usize>) -> String {
     }
 }
 
-/// Mantissa and exponent of two, such that `value = mantissa * 2^exponent`.
+/// Returns the mantissa and binary exponent, such that `value = mantissa * 2^exponent`.
 fn decomposed(value: f64) -> (u64, i64) {
     let bits = value.to_bits();
     let exponent = i64::try_from(bits >> 52 & 0x7ff).unwrap_or(0);
@@ -91,19 +91,19 @@ fn decomposed(value: f64) -> (u64, i64) {
     if exponent == 0 { (fraction, -1074) } else { (fraction | 1 << 52, exponent - 1075) }
 }
 
-/// `%b`: `4503599627370496p-52`.
+/// Formats `value` for `%b`, as in `4503599627370496p-52`.
 fn binary(value: f64) -> String {
     let (mantissa, exponent) = decomposed(value);
     format!("{mantissa}p{exponent:+}")
 }
 
-/// `%x`: `0x1.8p+00`.
+/// Formats `value` for `%x`, as in `0x1.8p+00`.
 fn hexadecimal(value: f64, form: char, precision: Option<usize>) -> String {
     let (mut mantissa, mut exponent) = decomposed(value);
     if mantissa == 0 {
         exponent = 0;
     } else {
-        // The leading one in bit 60, so that fifteen digits follow it.
+        // Shifts the leading one to bit 60, so that fifteen hex digits follow it.
         let shift = mantissa.leading_zeros() - 3;
         mantissa <<= shift;
         exponent += 60 - i64::from(shift);
@@ -184,7 +184,7 @@ fn general(value: f64, form: char, precision: Option<usize>) -> String {
     positional(&digits, exponent)
 }
 
-/// The digits with the point where the exponent puts it.
+/// Returns `digits` in plain decimal notation, with the point placed according to `exponent`.
 fn positional(digits: &str, exponent: i64) -> String {
     if exponent < 0 {
         let zeros = usize::try_from(-exponent - 1).unwrap_or(0);
@@ -200,7 +200,7 @@ fn positional(digits: &str, exponent: i64) -> String {
     format!("{before}.{after}")
 }
 
-/// The `#` flag: always a point, and trailing zeros for `%g`.
+/// Applies the `#` flag to the formatted number `text`: it always gets a point, and trailing zeros for `%g`.
 fn with_point(text: String, form: char, precision: Option<usize>) -> String {
     let mark: &[char] = if matches!(form, 'x' | 'X') { &['p', 'P'] } else { &['e', 'E'] };
     let (mantissa, exponent) = match text.find(mark) {

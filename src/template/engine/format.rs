@@ -1,4 +1,4 @@
-//! Go's `fmt` over template values: `print`, `println`, `printf` and how an action prints.
+//! Implements Go's `fmt` for template values: `print`, `println`, `printf` and the output of an action.
 
 use super::{
     floats,
@@ -7,7 +7,7 @@ use super::{
 };
 use crate::alert::Labels;
 
-/// Text that stops growing at its limit.
+/// An output buffer with a size limit. A write beyond the limit sets `overflowed`, and all further writes are ignored.
 pub struct Out {
     pub text: String,
     max: usize,
@@ -47,7 +47,7 @@ impl Out {
     }
 }
 
-/// `fmt.Sprint`: spaces between operands when neither is a string.
+/// Implements Go's `fmt.Sprint`, which puts a space between two operands if neither is a string.
 pub fn sprint(args: &[Value], max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     let mut previous_is_text = true;
@@ -62,7 +62,7 @@ pub fn sprint(args: &[Value], max: usize) -> Result<String, String> {
     out.finish()
 }
 
-/// `fmt.Sprintln`: spaces between all operands, and a final newline.
+/// Implements Go's `fmt.Sprintln`, which puts spaces between all operands and appends a newline.
 pub fn sprintln(args: &[Value], max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     for (i, arg) in args.iter().enumerate() {
@@ -90,7 +90,7 @@ pub fn join(items: &[Value], separator: &str, max: usize) -> Result<String, Stri
     out.finish()
 }
 
-/// How an action prints its value.
+/// Formats `value` as an action prints it. Fails if the text is longer than `max` bytes.
 pub fn print_value(value: &Value, max: usize) -> Result<String, String> {
     match value {
         Value::Nil | Value::NilAny => Ok("<no value>".to_owned()),
@@ -99,7 +99,7 @@ pub fn print_value(value: &Value, max: usize) -> Result<String, String> {
     }
 }
 
-/// `fmt.Sprintf`.
+/// Implements Go's `fmt.Sprintf`.
 pub fn sprintf(format: &str, args: &[Value], max: usize) -> Result<String, String> {
     let mut out = Out::new(max);
     let mut printer = Printf { rest: format, args, next: 0, reordered: false };
@@ -107,7 +107,7 @@ pub fn sprintf(format: &str, args: &[Value], max: usize) -> Result<String, Strin
     out.finish()
 }
 
-/// One formatting run: the format's unread part and the next argument.
+/// The state of one `printf` call: the unread part of the format, and the index of the next argument.
 struct Printf<'a> {
     rest: &'a str,
     args: &'a [Value],
@@ -264,7 +264,8 @@ impl Printf<'_> {
         }
     }
 
-    /// `[3]`: which argument comes next.
+    /// Parses an argument index such as `[3]`, which selects the next argument. Returns whether there was one, and
+    /// clears `good` if it is invalid.
     fn index(&mut self, good: &mut bool) -> bool {
         let Some(inner) = self.rest.strip_prefix('[') else {
             return false;
@@ -319,7 +320,8 @@ fn bad_verb(out: &mut Out, value: &Value, spec: &Spec) {
     out.push(')');
 }
 
-/// `erroring`: inside an error such as `%!d(…)`, where `String` methods are not called.
+/// Prints `value` according to `spec`. `erroring` is set inside an error such as `%!d(…)`, where `String` methods are
+/// not called.
 fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     if out.overflowed {
         return;
@@ -349,7 +351,7 @@ fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     }
 }
 
-/// The `String` and `GoString` methods.
+/// Prints `value` with its Go method `String` or `GoString`. Returns `false` if no such method applies.
 fn print_own_text(out: &mut Out, value: &Value, spec: &Spec) -> bool {
     if spec.sharp_v {
         if let Value::Time(moment) = value {
@@ -448,7 +450,7 @@ fn print_struct(out: &mut Out, whole: &Value, fields: &[(&str, Value)], spec: &S
     out.push('}');
 }
 
-/// The pairs of a set as values, `alertname` first.
+/// Returns `labels` as a list of pairs, with `alertname` first.
 pub fn pair_values(labels: &Labels) -> Value {
     let pairs = sorted_pairs(labels).map(|(name, value)| Value::Pair(name.into(), value.into())).collect();
     Value::flat_list(ListKind::Pairs, pairs)

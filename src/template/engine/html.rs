@@ -1,10 +1,10 @@
-//! HTML templates: executed by this module's walker, escaped by `gotmpl` according to context.
+//! HTML templates. This engine executes them, and the crate `gotmpl` escapes each value according to its context.
 //!
-//! A template is mirrored as a `gotmpl` tree that has the same texts and the same shape, but in which every
-//! pipeline is a call that returns the next recorded event. `gotmpl` analyses the mirror as HTML and adds escapers to
-//! each printing action. To render, the real template is walked and recorded ([`super::exec::Event`]);
-//! then the mirror is executed and replays the record: branches taken, iterations of ranges, printed values.
-//! So `gotmpl` only escapes; values and errors come from the walker.
+//! Each template gets a *mirror*: a `gotmpl` tree with the same texts and the same shape, in which every pipeline is a
+//! call that returns the next recorded event. `gotmpl` analyses the mirror as HTML and adds escapers to each printing
+//! action. To render, the real template is executed and recorded ([`super::exec::Event`]). Then the mirror is executed,
+//! and replays the recorded branches, iterations and printed values. So `gotmpl` only escapes, and all values and
+//! errors come from this engine.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,7 +36,7 @@ use crate::{
     },
 };
 
-/// A configured string and the templates it calls, with escapers added.
+/// The `gotmpl` mirror of a configured string and of the templates that it calls, with escapers added.
 pub struct Plan {
     template: gotmpl::html::Template,
 }
@@ -61,7 +61,8 @@ pub fn render(
 }
 
 impl Plan {
-    /// Analyses a program at its first use. A fault of the template is kept too, but not a shortage of threads.
+    /// Returns the plan for `program`, which is built at the first call and cached. An error in the template is cached
+    /// too, but a failure to spawn the analysis thread is not.
     pub fn of(set: &Set, program: &Program, stack_bytes: usize) -> Result<Arc<Self>, TemplateError> {
         let mut known = program.plan.lock();
         if let Some(plan) = &*known {
@@ -74,7 +75,8 @@ impl Plan {
         }
         let Builder { trees, places, .. } = builder;
 
-        // The analysis recurses along template calls: bounded by the check, but deeper than a worker's stack.
+        // The analysis recurses along template calls. `reach::check` bounds the depth, but a worker's stack is too
+        // small.
         let analysis = thread::Builder::new().stack_size(stack_bytes);
         thread::scope(|scope| {
             let handle = analysis
@@ -85,9 +87,11 @@ impl Plan {
         })
     }
 
-    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body for the second round. There a call
-    /// of "ink" has become one of "ink$htmltemplate_stateCSS", which it cannot find. So each such name gets a copy of
-    /// the template.
+    /// Runs `gotmpl`'s escaping analysis on the mirrored `trees`.
+    ///
+    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body again for the second iteration. By
+    /// then a call of "ink" has become a call of "ink$htmltemplate_stateCSS", which it cannot find. So each such name
+    /// gets a copy of the template, and the analysis is repeated.
     fn analyse(mut trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
         let failed = |error: EngineError| TemplateError::new(error.to_string());
         let trees_max = trees.len() + limits::HTML_COPIES_MAX;
@@ -112,8 +116,9 @@ impl Plan {
         }
     }
 
-    /// Finds the values that are printed as JavaScript expressions, where lists and structs become JSON.
-    /// Only in that context is a number padded with spaces.
+    /// Returns the indices of the `events` whose values are printed as JavaScript expressions, where lists and structs
+    /// become JSON. It replays with a number in place of each such value, because only in that context is a number
+    /// padded with spaces.
     fn probe(&self, events: &Arc<Vec<Event>>) -> Result<BTreeSet<usize>, TemplateError> {
         let replay = Arc::new(Mutex::new(Replay { probing: true, ..Replay::new(events, &BTreeSet::new()) }));
         self.execute(&replay)?;
@@ -140,7 +145,8 @@ impl Plan {
     }
 }
 
-/// The name and the tree of the copy that an error of `gotmpl` asks for. Only its `description` has that name.
+/// Returns the name and the tree of the template copy that `gotmpl` reports as missing, or `None` for any other error.
+/// The name has to be parsed from the error's `description`.
 fn missing_copy(trees: &BTreeMap<String, mirror::ListNode>, description: &str) -> Option<(String, mirror::ListNode)> {
     let at = description.rfind("$htmltemplate_")?;
     let context = description.get(at..)?.strip_suffix('"')?;
@@ -163,7 +169,7 @@ fn escape_error(name: &str, line: usize, description: &str, places: &[Place]) ->
     })
 }
 
-/// Makes the mirror of a program and of every template it can reach.
+/// Builds the `gotmpl` mirror of a program and of every template that it can call.
 struct Builder<'a> {
     set: &'a Set,
     program: &'a Program,
@@ -216,7 +222,8 @@ impl Builder<'_> {
         let opens_comment =
             |node: &mirror::Node| matches!(node, mirror::Node::Text(node) if node.text.contains("<!--"));
         let mut nodes = Vec::new();
-        // The second round of a range would find the calls inside a comment, but no longer the comment around them.
+        // `gotmpl`'s second pass over a range would see the calls inside an HTML comment, but no longer the comment
+        // around them. So the comment moves into a template of its own.
         for run in mirrored.chunk_by(|a, b| !leaves_range(a) && !leaves_range(b)) {
             if ranges > 0 && run.iter().any(opens_comment) {
                 let place = self.place(tree, 0, String::new());
@@ -228,7 +235,8 @@ impl Builder<'_> {
         Ok(mirror::ListNode { pos: mirror::Pos::new(0, 0), nodes })
     }
 
-    /// A call of a new template with these nodes. A called template is always analysed as it was written.
+    /// Moves `nodes` into a new template, and returns a call of it. `gotmpl` always analyses a called template as it
+    /// was written, and not in rewritten form.
     fn called(&mut self, pos: mirror::Pos, nodes: Vec<mirror::Node>) -> mirror::Node {
         let name = format!("\u{0}{}", self.places.len());
         self.trees.insert(name.clone(), mirror::ListNode { pos, nodes });
@@ -250,7 +258,8 @@ impl Builder<'_> {
                     return Ok(Some(action));
                 }
 
-                // Once rewritten, `urlquery` is no longer last, which the second round of a range would refuse.
+                // After the rewrite, `urlquery` is no longer last in the pipeline, which the second pass over a range
+                // refuses.
                 self.called(pos, vec![action])
             }
             Node::If(branch) => mirror::Node::If(self.branch(tree, branch, ranges)?),
@@ -304,12 +313,12 @@ fn call(pos: mirror::Pos, name: &str) -> mirror::Node {
     mirror::Node::Template(mirror::TemplateNode { pos, name: SmolStr::from(name), pipe })
 }
 
-/// `$`, which is the record everywhere in the mirror.
+/// Returns the expression `$`. Everywhere in the mirror, `$` is the function that returns the next recorded event.
 fn top(pos: mirror::Pos) -> mirror::Expr {
     mirror::Expr::Variable(pos, SmolStr::from("$"), Vec::new())
 }
 
-/// `call $`, which returns the next recorded event.
+/// Returns the command `call $`, which yields the next recorded event.
 fn next_event_call(pos: mirror::Pos) -> mirror::CommandNode {
     mirror::CommandNode { pos, args: vec![mirror::Expr::Identifier(pos, SmolStr::from("call")), top(pos)] }
 }
@@ -322,8 +331,8 @@ fn pipe_of(pos: mirror::Pos, commands: Vec<mirror::CommandNode>) -> mirror::Pipe
     mirror::PipeNode { pos, decl: Vec::new(), commands, is_assign: false }
 }
 
-/// An action's mirror includes the escapers that the template applies itself. The analysis merges a final one
-/// with its own and rejects any other.
+/// Returns the mirror of an action's `pipe`, including the escapers `html` and `urlquery` that the template applies
+/// itself. The analysis merges a final escaper with its own, and rejects any other.
 fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
     let mut commands = vec![next_event_call(pos)];
     for (i, command) in pipe.commands.iter().enumerate() {
@@ -343,10 +352,10 @@ fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
 struct Replay {
     events: Arc<Vec<Event>>,
     next: usize,
-    /// The values that are printed inside a script.
+    /// The indices of the events whose values are printed inside a script.
     in_script: BTreeSet<usize>,
     probing: bool,
-    /// While probing: the composite value whose text is written next.
+    /// While probing, the index of the event whose composite value is written next.
     awaited: Option<usize>,
 }
 
@@ -410,7 +419,7 @@ fn printed(value: &Value) -> EngineValue {
     }
 }
 
-/// Bounded output. While probing, it also records how each composite value was written.
+/// An output buffer with a size limit. While probing, it records instead which composite values are in a script.
 struct Output {
     text: String,
     full: bool,

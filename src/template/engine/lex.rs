@@ -1,10 +1,10 @@
-//! Template text to tokens, with Go's rules for trimming and for where a token may end.
+//! Splits template text into tokens, with Go's rules for trimming and for where a token may end.
 
 use super::ast::Pos;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The token's text is the message.
+    /// A lexical error. The token's text is the error message.
     Error,
     Eof,
     Text,
@@ -36,7 +36,7 @@ pub enum Kind {
 pub struct Token {
     pub kind: Kind,
     pub pos: Pos,
-    /// Line on which it starts, from 1.
+    /// The line on which the token starts, counted from 1.
     pub line: usize,
     pub text: String,
 }
@@ -195,7 +195,8 @@ impl<'a> Lexer<'a> {
         self.ignore();
     }
 
-    /// At the closing delimiter: whether it trims what follows.
+    /// Returns whether the closing delimiter at the current position trims what follows, or `None` if there is no
+    /// delimiter.
     fn at_right_delim(&self) -> Option<bool> {
         let rest = self.rest();
         if starts_with_right_trim(rest) && rest.get(2..).unwrap_or("").starts_with(RIGHT) {
@@ -457,7 +458,7 @@ fn starts_with_right_trim(text: &str) -> bool {
     text.starts_with(is_space) && text.as_bytes().get(1) == Some(&b'-')
 }
 
-/// Go's `%#U`.
+/// Formats `c` like Go's `%#U`, as in `U+0041 'A'`.
 fn code_point(c: char) -> String {
     if crate::go::text::is_printable(c) {
         format!("U+{:04X} '{c}'", u32::from(c))

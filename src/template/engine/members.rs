@@ -347,7 +347,7 @@ fn truncated(nanos: i64, unit: i64) -> i64 {
     if unit <= 0 { nanos } else { nanos - nanos % unit }
 }
 
-/// To the nearest multiple, halves away from zero.
+/// Rounds `nanos` to the nearest multiple of `unit`. Halves are rounded away from zero.
 fn rounded(nanos: i64, unit: i64) -> i64 {
     if unit <= 0 {
         return nanos;

@@ -1,8 +1,8 @@
 //! Go's template language, without anything of Alertmanager's.
 //!
-//! `lex` and `parse` make the tree of `ast`; `exec` and `expression` walk it over the values of `value`, with `members`
-//! (fields and methods), `builtins` (Go's functions) and `format` (Go's `fmt`). `html` lets `gotmpl` decide how each
-//! printed value is escaped for its place.
+//! `lex` and `parse` build the tree of `ast`. `exec` and `expression` execute it over the values of `value`, with
+//! `members` (fields and methods), `builtins` (Go's functions) and `format` (Go's `fmt`). `html` lets the crate
+//! `gotmpl` escape each printed value for its context.
 
 pub(super) mod ast;
 pub(super) mod builtins;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::ast::{Number, quoted};
 use crate::go::text;
 
-/// A string literal in double quotes or backquotes.
+/// Returns the value of a string literal in double quotes or backquotes, or `None` if it is invalid.
 pub fn unquote(literal: &str) -> Option<String> {
     if let Some(raw) = literal.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
         // Go drops carriage returns from raw strings.
@@ -14,7 +14,7 @@ pub fn unquote(literal: &str) -> Option<String> {
     text::unquote(literal).ok()
 }
 
-/// A number or character constant; the error is the message.
+/// Parses a number or character constant. The error is Go's message.
 pub fn constant(literal: &str, is_char: bool) -> Result<Number, String> {
     let mut number = Number { text: Arc::from(literal), int: None, unsigned_only: false, float: None, complex: None };
     if is_char {
@@ -102,7 +102,8 @@ fn complex(literal: &str) -> Option<(f64, f64)> {
     }
 }
 
-/// Sign, base and digits, with Go's rule for underscores: only between digits, and only after a base prefix.
+/// Splits an integer literal into its sign, base and digits. Underscores are removed, and are allowed only between
+/// digits or after a base prefix.
 fn parts(literal: &str) -> Option<(bool, u32, String)> {
     let (negative, rest) = match literal.as_bytes().first()? {
         b'-' => (true, literal.get(1..)?),
@@ -130,7 +131,7 @@ fn parts(literal: &str) -> Option<(bool, u32, String)> {
     Some((negative, base, digits.replace('_', "")))
 }
 
-/// `strconv.ParseInt`, with the base that the prefix gives.
+/// Implements Go's `strconv.ParseInt`, with the base that the prefix gives.
 pub fn parse_int(literal: &str) -> Option<i64> {
     let (negative, base, digits) = parts(literal)?;
     i64::from_str_radix(&format!("{}{digits}", if negative { "-" } else { "" }), base).ok()
@@ -144,7 +145,8 @@ fn parse_uint(literal: &str) -> Option<u64> {
     u64::from_str_radix(&digits, base).ok()
 }
 
-/// `strconv.ParseFloat`: decimal, hexadecimal, infinities and NaN; out of range is an error.
+/// Implements Go's `strconv.ParseFloat` for decimal and hexadecimal numbers, infinities and NaN. Returns `None` for an
+/// invalid or out-of-range literal.
 pub fn parse_float(literal: &str) -> Option<f64> {
     let unsigned = literal.trim_start_matches(['+', '-']);
     if literal.len() - unsigned.len() > 1 {

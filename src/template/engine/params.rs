@@ -7,9 +7,9 @@ use super::value::{IntType, ListKind, Value};
 pub enum Param {
     Any,
     Text,
-    /// `[]string`
+    /// Go's `[]string`.
     Strings,
-    /// `[]interface {}`
+    /// Go's `[]interface {}`.
     AnyList,
     Time,
     Duration,
@@ -59,12 +59,12 @@ impl Param {
         }
     }
 
-    /// Whether `nil` may be given.
+    /// Whether a parameter of this type accepts `nil`.
     pub fn takes_nil(self) -> bool {
         matches!(self, Param::Any | Param::Strings | Param::AnyList | Param::Zone)
     }
 
-    /// Whether a value is assignable.
+    /// Whether `value` is assignable to a parameter of this type.
     pub fn takes(self, value: &Value) -> bool {
         match (self, value) {
             (Param::Any, _)

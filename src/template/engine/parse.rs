@@ -9,10 +9,10 @@ use super::{
 };
 use crate::template::TemplateError;
 
-/// The templates of one text: its body under its own name, and every `define` and `block`.
+/// The templates that one source text defines, by name: its body, and every `define` and `block`.
 pub type Trees = BTreeMap<Arc<str>, Arc<Tree>>;
 
-/// Parses `source`, named `name`; `known` tells which functions exist.
+/// Parses `source`, whose body becomes the template `name`. `known` says whether a function exists.
 pub fn parse(name: &str, source: &str, known: &dyn Fn(&str) -> bool) -> Result<Trees, TemplateError> {
     let tokens = lex::tokens(source);
     let mut parser = Parser {
@@ -36,7 +36,7 @@ pub fn parse(name: &str, source: &str, known: &dyn Fn(&str) -> bool) -> Result<T
 struct Parser<'a> {
     tokens: Vec<Token>,
     next: usize,
-    /// The last token read. Errors are reported at its line.
+    /// The index of the furthest token read so far. Errors are reported at its line.
     furthest: usize,
     name: Arc<str>,
     source: Arc<str>,
@@ -180,7 +180,7 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// A body with variables of its own: `define` and `block`.
+    /// Parses the body of a `define` or `block`, which has its own scope of variables.
     fn separate_body(&mut self, context: &str) -> Parsed<Vec<Node>> {
         self.enter()?;
         let variables = std::mem::replace(&mut self.variables, vec![Arc::from("$")]);
@@ -274,7 +274,7 @@ impl Parser<'_> {
 
     fn else_control(&mut self) -> Parsed<End> {
         let token = self.peek_non_space();
-        // Left for the enclosing `if` or `with`, which treats "else if" as an `if` inside its `else`.
+        // The keyword is left for the enclosing `if` or `with`, which treats "else if" as an `if` inside its `else`.
         let chained = token.kind == Kind::Keyword && matches!(token.text.as_str(), "if" | "with");
         if !chained {
             self.expect(Kind::RightDelim, "else")?;
@@ -542,7 +542,7 @@ fn field_name(token: &str) -> Arc<str> {
     Arc::from(token.strip_prefix('.').unwrap_or(token))
 }
 
-/// A token for an error message: keywords in angle brackets, others quoted and truncated.
+/// Formats `token` for an error message: a keyword in angle brackets, and any other token quoted and truncated.
 fn describe(token: &Token) -> String {
     match token.kind {
         Kind::Eof => "EOF".to_owned(),

@@ -11,14 +11,14 @@ use crate::template::{
     set::{Program, Set},
 };
 
-/// The templates that a list of nodes calls.
+/// Returns the names of the templates that `nodes` call.
 pub fn called(nodes: &[Node]) -> Vec<Arc<str>> {
     calls(nodes).into_iter().map(|call| call.name).collect()
 }
 
 struct Call {
     name: Arc<str>,
-    /// Blocks around the call.
+    /// The number of blocks around the call, counting the template's body.
     depth: usize,
 }
 
@@ -28,7 +28,7 @@ fn calls(nodes: &[Node]) -> Vec<Call> {
     found
 }
 
-/// Recurses as deep as the parser lets blocks nest.
+/// Appends the template calls in `nodes` to `found`. The recursion is bounded by the parser's nesting limit.
 fn collect(nodes: &[Node], depth: usize, found: &mut Vec<Call>) {
     for node in nodes {
         match node {
@@ -53,8 +53,8 @@ fn has_backquote(nodes: &[Node]) -> bool {
     })
 }
 
-/// Rejects what the analysis cannot handle: chains of calls that are too long, and recursion around JavaScript
-/// template literals, which creates an unbounded number of contexts.
+/// Rejects programs that the HTML analysis cannot handle: chains of calls that are too long, and recursion around
+/// JavaScript template literals, which creates an unbounded number of contexts.
 pub fn check(set: &Set, program: &Program) -> Result<(), TemplateError> {
     let mut walk =
         Walk { set, program, depths: HashMap::new(), open: HashSet::new(), recursive: false, literals: false };

@@ -39,11 +39,11 @@ pub enum IntType {
     Int,
     Int64,
     Uint8,
-    /// Nanoseconds.
+    /// A `time.Duration` in nanoseconds.
     Duration,
-    /// From 1.
+    /// A `time.Month`, where January is 1.
     Month,
-    /// From 0, Sunday.
+    /// A `time.Weekday`, where Sunday is 0.
     Weekday,
 }
 
@@ -69,7 +69,7 @@ pub enum ListKind {
     /// The result of `Names` and `Values`, which has the method `Join`.
     JoinableStrings,
     Alerts,
-    /// `[]template.Alert`: firing or resolved ones, without further methods.
+    /// `[]template.Alert`, the result of `.Firing`, `.Resolved` and `.New`. Unlike `Alerts`, it has no methods.
     SomeAlerts,
     Pairs,
 }
@@ -94,7 +94,8 @@ impl Map {
     }
 }
 
-/// One more than the deepest of the elements. Bounded, since dropping and printing recurse.
+/// Returns the nesting depth of a container of `elements`. Fails above the limit, because dropping and printing
+/// recurse.
 fn depth_over<'a>(elements: impl Iterator<Item = &'a Value>) -> Result<u16, String> {
     let inner = elements.map(Value::depth).max().unwrap_or(0);
     if inner >= limits::VALUE_DEPTH_MAX {
@@ -124,7 +125,7 @@ impl Value {
         Value::Int(i64::try_from(value).unwrap_or(i64::MAX), IntType::Int)
     }
 
-    /// A list of flat elements, whose depth needs no check.
+    /// Returns a list of `items` without checking its depth. The items must not be lists or maps.
     pub fn flat_list(kind: ListKind, items: Vec<Value>) -> Self {
         Value::List(Arc::new(List { kind, items, depth: 1 }))
     }
@@ -236,7 +237,7 @@ pub fn sorted_pairs(labels: &Labels) -> impl Iterator<Item = (&str, &str)> {
     name.into_iter().chain(labels.iter().filter(|(name, _)| *name != "alertname"))
 }
 
-/// `a=1, b=2`: how key/value sets and pairs print.
+/// Formats `pairs` as `a=1, b=2`, which is how label sets and lists of pairs print.
 pub fn pairs_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     let mut out = String::new();
     for (i, (name, value)) in pairs.enumerate() {
@@ -250,7 +251,7 @@ pub fn pairs_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String
     out
 }
 
-/// The text of a value whose type has a `String` method.
+/// Returns the result of the Go method `String` for `value`, or `None` if its type has no such method.
 pub fn own_text(value: &Value) -> Option<String> {
     match value {
         Value::Kv(labels) => Some(pairs_text(sorted_pairs(labels))),

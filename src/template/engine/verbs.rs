@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::{format::Out, value::IntType};
 use crate::go::text::is_printable;
 
-/// One directive: flags, width, precision, verb.
+/// One directive of `printf`: its flags, width, precision and verb.
 #[derive(Clone, Debug, Default)]
 pub struct Spec {
     pub verb: char,
@@ -14,9 +14,9 @@ pub struct Spec {
     pub plus: bool,
     pub minus: bool,
     pub space: bool,
-    /// `%#v`
+    /// Whether the directive is `%#v`.
     pub sharp_v: bool,
-    /// `%+v`
+    /// Whether the directive is `%+v`.
     pub plus_v: bool,
     pub width: Option<usize>,
     pub precision: Option<usize>,
@@ -32,7 +32,7 @@ impl Spec {
     }
 }
 
-/// Pads to the width, counted in code points.
+/// Appends `text`, padded to the width of `spec`, which counts code points.
 pub fn padded(out: &mut Out, text: &str, spec: &Spec) {
     let missing = spec.width.unwrap_or(0).saturating_sub(text.chars().count());
     if !spec.minus {

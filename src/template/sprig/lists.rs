@@ -1,4 +1,4 @@
-//! Sorts lists, and removes what they repeat.
+//! Sorts lists, and removes their duplicates.
 
 use std::{collections::HashSet, slice, sync::Arc};
 
@@ -17,12 +17,12 @@ pub fn items(list: &Value) -> Result<&[Value], String> {
     }
 }
 
-/// Keeps the first of all items with the same type and content.
+/// Implements `uniq`: keeps the first of all items with the same type and content.
 pub fn distinct(list: &Value, environment: &mut Environment<'_>) -> Result<Value, String> {
     let mut seen = HashSet::new();
     let mut kept = Vec::new();
     for item in items(list)? {
-        // To compare each item with every other would take too long in a large group.
+        // Items are hashed, because comparing each with every other would take too long in a large group.
         let content = text_of(item, "%#v", environment)?;
         if seen.insert((item.type_name(), content)) {
             kept.push(item.clone());
@@ -32,7 +32,8 @@ pub fn distinct(list: &Value, environment: &mut Environment<'_>) -> Result<Value
     Ok(Value::List(Arc::new(List::new(ListKind::Any, kept)?)))
 }
 
-/// The items but nil as texts, in the order of their bytes. What is no list counts as one item.
+/// Implements `sortAlpha`: returns the items other than nil as strings, sorted by their bytes. A `value` that is not a
+/// list counts as one item.
 pub fn sorted_texts(value: &Value, environment: &mut Environment<'_>) -> Result<Value, String> {
     let items = match value {
         Value::List(list) => {
@@ -51,7 +52,7 @@ pub fn sorted_texts(value: &Value, environment: &mut Environment<'_>) -> Result<
     Ok(Value::flat_list(ListKind::Strings, texts.into_iter().map(Value::Text).collect()))
 }
 
-/// A text as it is, and anything else as `printf` writes it with `verb`.
+/// Returns a string `item` unchanged, and any other as `printf` formats it with `verb`.
 fn text_of(item: &Value, verb: &str, environment: &mut Environment<'_>) -> Result<Arc<str>, String> {
     let text = match item.as_text() {
         Some(text) => Arc::clone(text),

@@ -1,4 +1,5 @@
-//! Twenty functions that Alertmanager lacks, with the names, arguments and results that the library Sprig gives them.
+//! Twenty template functions that Alertmanager lacks. Their names, arguments and results are those of the Sprig
+//! library.
 
 mod lists;
 mod numbers;
@@ -12,7 +13,8 @@ use super::engine::{
     value::{IntType, Value},
 };
 
-/// Reading so much text counts as a step, because a search in a long text is work although its result is small.
+/// The number of bytes of text arguments that count as one step. Searching a long text is work although its result is
+/// small.
 const BYTES_PER_STEP: usize = 64;
 
 pub fn signature(name: &str) -> Option<Signature> {
@@ -32,7 +34,7 @@ pub fn signature(name: &str) -> Option<Signature> {
     Some(Signature { fixed, variadic })
 }
 
-/// Calls a function with arguments that fit its signature.
+/// Calls the function `name`. `args` must match its signature.
 pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Result<Value, String> {
     use Value::{Bool, Float, Int, Text};
 

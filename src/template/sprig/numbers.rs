@@ -1,5 +1,5 @@
-//! Reads values as numbers, and computes with them. Sprig leaves the reading to the library spf13/cast, whose release
-//! 1.9 this follows: what is no number counts as 0.
+//! Converts values to numbers, and computes with them. Sprig converts with the library spf13/cast, whose release 1.9
+//! this module follows. A value that is not a number counts as 0.
 
 use crate::template::engine::{
     numbers::{parse_float, parse_int},
@@ -39,8 +39,8 @@ pub fn divide(dividend: &Value, divisor: &Value) -> Result<Value, String> {
     Ok(Value::Int(whole(dividend).wrapping_div(divisor), IntType::Int64))
 }
 
-/// Rounds up if the rest behind `places` decimals reaches `up_from`. The rest of a negative number is negative, so
-/// such a number is rounded down, as in Sprig.
+/// Rounds `value` to `places` decimals, upwards if the remaining fraction is at least `up_from`. The fraction of a
+/// negative number is negative, so such a number is rounded down, as in Sprig.
 pub fn round(value: &Value, places: i64, up_from: f64) -> f64 {
     let scale = 10_f64.powf(places as f64);
     let scaled = float(value) * scale;
@@ -48,7 +48,7 @@ pub fn round(value: &Value, places: i64, up_from: f64) -> f64 {
     rounded / scale
 }
 
-/// `-12` of `-12.5`. A text that is no plain decimal number stays as it is.
+/// Removes the fraction from a decimal number, so that `-12.5` becomes `-12`. Any other text is returned unchanged.
 fn without_fraction(text: &str) -> &str {
     let Some((before, after)) = text.split_once('.') else {
         return text;

@@ -1,4 +1,4 @@
-//! The edges of Sprig's functions. The examples in docs/templates.md are tested too.
+//! Tests the edge cases of Sprig's functions. Another test checks the examples in docs/templates.md.
 
 use crate::template::tests::{html, text};
 

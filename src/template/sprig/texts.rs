@@ -1,4 +1,4 @@
-//! Replaces in, cuts and splits texts. A result's size is checked before it is made.
+//! Sprig's functions that replace in, truncate and split strings. The size of a result is checked before it is built.
 
 use crate::template::engine::{
     exec::Environment,
@@ -17,7 +17,8 @@ pub fn replace(text: &str, old: &str, new: &str) -> Result<String, String> {
     Ok(text.replace(old, new))
 }
 
-/// The whole characters within the first `bytes`, or within the last if the number is negative.
+/// Returns the whole characters within the first `bytes` bytes of `text`, or within the last bytes if `bytes` is
+/// negative.
 pub fn truncate(text: &str, bytes: i64) -> &str {
     let length = usize::try_from(bytes.unsigned_abs()).unwrap_or(usize::MAX);
     if bytes >= 0 {
