@@ -1,6 +1,7 @@
-//! `check-config`: reads files as the server does, counts what is in them, and prints errors and warnings.
+//! `check-config`: loads files as the server does, counts what is in them, and prints errors and warnings.
 //!
-//! Standard output is the same as amtool's, for scripts. Places of errors and all warnings go to standard error.
+//! Standard output is the same as amtool's, for scripts. The locations of errors, and all warnings, go to standard
+//! error.
 
 use std::{
     cell::LazyCell,
@@ -60,8 +61,10 @@ fn ignored(text: &str) -> Result<(Kind, String), String> {
     Ok((kind, key.to_owned()))
 }
 
+/// Checks each file, or standard input if none is given, and prints the results.
+///
 /// # Errors
-/// A file is invalid.
+/// A file is invalid, or has warnings and `--strict` is given.
 pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let mut files = args.files.clone();
     if files.is_empty() {
@@ -77,7 +80,7 @@ pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write)
         let checked = check(file, args, context).await;
         if !as_json {
             write!(out, "Checking '{}'{}", checked.file, checked.result)?;
-            // Before the notes on standard error.
+            // The result must appear before the notes on standard error.
             out.flush()?;
             for line in checked.lines() {
                 terminal::print_to_stderr(&line);
@@ -95,20 +98,20 @@ pub async fn run(args: &CheckConfigArgs, context: &Context, out: &mut dyn Write)
     }
 }
 
-/// The result for one file.
+/// The result of checking one file, as `-o json` prints it.
 #[derive(Default, serde::Serialize)]
 struct Checked {
     file: String,
     valid: bool,
-    /// amtool's text.
+    /// The text that amtool would print after "Checking 'FILE'".
     #[serde(skip)]
     result: String,
-    /// Why it is not valid.
+    /// Why the file is invalid. `None` if it is valid.
     #[serde(skip_serializing_if = "Option::is_none")]
     failure: Option<String>,
     errors: Vec<Note>,
     warnings: Vec<Note>,
-    /// `--strict` accepts these.
+    /// The remarks that do not fail the check, even with `--strict`.
     notes: Vec<Note>,
 }
 
@@ -186,7 +189,8 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
 }
 
-/// Hides the values of variables in what was found, and sets apart what `--strict` accepts.
+/// Splits `found` into notes, which `--strict` accepts, and warnings. Hides the values of environment variables in
+/// both, and adds notes on what would break a rollback to Alertmanager.
 fn notes_and_warnings(mut found: Vec<Note>, loaded: &Loaded, places: &[Place]) -> (Vec<Note>, Vec<Note>) {
     for note in &mut found {
         note.what = loaded.expansion.hide(&note.what);
@@ -211,7 +215,8 @@ fn is_within(path: &str, key: &str) -> bool {
     key.is_empty() || path.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// Warnings about matchers that the two grammars read differently, and about `--config.extra-file`.
+/// Returns the warnings from loading the file: about matchers that the classic and the UTF-8 parser read differently,
+/// and about `--config.extra-file`.
 fn grammar(loaded: &Loaded) -> impl Iterator<Item = Note> {
     loaded.warnings.iter().map(|warning| Note { kind: Some(Kind::Ambiguous), what: warning.clone(), ..Note::default() })
 }
@@ -242,7 +247,7 @@ fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
     })
 }
 
-/// What the file contains. `failure`: why its templates cannot be loaded.
+/// Returns amtool's "Found:" summary of the file. `failure` is the error from loading its templates, if any.
 fn counts(loaded: &Loaded, failure: Option<&str>) -> String {
     let config = &loaded.config;
     let mut text = format!(

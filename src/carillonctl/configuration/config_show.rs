@@ -4,6 +4,8 @@ use std::io::Write;
 
 use crate::carillonctl::{args::Output, context::Context, error::CtlError, output};
 
+/// Prints the server's configuration, and with `-o extended` its version and uptime.
+///
 /// # Errors
 /// The request to the server fails.
 pub async fn run(context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {

@@ -1,4 +1,4 @@
-//! Formats the faults of a configuration, each with its place and with what is allowed there.
+//! Formats the errors of an invalid configuration, each with its line, its key, and what is allowed there.
 
 use super::note::Note;
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     go::yaml::{Fault, FaultKind},
 };
 
-/// One note for each fault, in the order of their lines.
+/// Returns one note for each fault in `error`, sorted by line. `places` lists the file's keys with their lines.
 pub fn explain(error: &ConfigError, places: &[Place]) -> Vec<Note> {
     let ConfigError::Invalid { faults, .. } = error else { return Vec::new() };
     let mut notes: Vec<Note> = faults.iter().map(|fault| note(fault, places)).collect();
@@ -37,7 +37,7 @@ fn note(fault: &Fault, places: &[Place]) -> Note {
     Note { kind: None, line, path, allowed, what }
 }
 
-/// What to write for a range of hours that does not end after its start.
+/// Returns advice for the time range at `path`, whose `end_time` is not after its `start_time`.
 fn hours(path: &str, places: &[Place]) -> String {
     let value =
         |key: &str| places.iter().find(|place| place.path == format!("{path}.{key}")).map(|place| &*place.value);
@@ -52,7 +52,8 @@ fn hours(path: &str, places: &[Place]) -> String {
     }
 }
 
-/// For the fault of a block, such as "at most one of a & b": the block's first key that the reason names.
+/// Returns the first key of the faulty block that the message of `fault` mentions. This gives an error such as "at most
+/// one of a & b" a more precise line than that of its block.
 fn named_key<'p>(fault: &Fault, places: &'p [Place]) -> Option<&'p Place> {
     places.iter().find(|place| {
         let key = place.path.strip_prefix(&fault.path).and_then(|rest| rest.strip_prefix('.'));
@@ -79,7 +80,8 @@ fn of_keys(name: &str, keys: &[&str]) -> String {
     format!("{guess}allowed: {}", keys.join(", "))
 }
 
-/// The names that the file defines in these lists. If there are none, the text names the first list.
+/// Returns advice that lists the names defined in the top-level `lists`, such as `receivers`, or says that there are
+/// none.
 fn defined_names(lists: &[&str], places: &[Place]) -> String {
     let mut names = Vec::new();
     for list in lists {
@@ -92,7 +94,7 @@ fn defined_names(lists: &[&str], places: &[Place]) -> String {
     if names.is_empty() { format!("there are no {}", lists[0]) } else { format!("allowed: {}", names.join(", ")) }
 }
 
-/// What is allowed instead, if one line can say it.
+/// Returns one line of advice for `fault`, usually the allowed values. Empty if there is no advice.
 fn allowed(fault: &Fault, places: &[Place]) -> String {
     let text = match fault.kind {
         FaultKind::UndefinedReceiver => return defined_names(&["receivers"], places),

@@ -1,4 +1,4 @@
-//! Recognises the route of a heartbeat, whose repeats somebody waits for.
+//! Recognises heartbeat routes, such as that of `Watchdog`, whose receiver expects regular repeats.
 
 use std::time::Duration;
 
@@ -7,10 +7,12 @@ use crate::{
     go::yaml::emit,
 };
 
-/// In a name or an address, without punctuation. The last three are those of services that wait for heartbeats.
+/// Words that mark a heartbeat in a name or URL, written without punctuation. The last three belong to services that
+/// monitor heartbeats.
 const WORDS: [&str; 8] =
     ["watchdog", "heartbeat", "deadman", "snitch", "alwaysfiring", "healthchecks", "hcping", "nosnch"];
-/// A webhook for a single alert name is taken for a heartbeat if it repeats this often, whatever its names.
+/// The longest `repeat_interval` at which a route from one alertname to a webhook counts as a heartbeat, whatever its
+/// names.
 const REPEAT_MAX: Duration = Duration::from_secs(300);
 
 fn has_word(text: &str) -> bool {

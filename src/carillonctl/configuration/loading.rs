@@ -1,4 +1,4 @@
-//! Gets a configuration away from its server: from a checkout, or from the server's status.
+//! Loads a configuration outside the server: from files in a checkout, or from a server's status.
 
 use std::{
     collections::HashMap,
@@ -17,15 +17,16 @@ use crate::{
     template::Templates,
 };
 
-/// What is tried in place of a value that a server shows as `$(NAME)`, where that text is not valid.
+/// Placeholder values that are tried in turn where a server shows `$(NAME)`, and that text is not valid for the key.
 const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
 
-/// Reads a [`file()`] together with that of `--config.extra-file`.
+/// Loads `path` together with the file of `--config.extra-file`. See [`file()`].
 pub fn load(path: &Path, context: &Context) -> Result<Loaded, CtlError> {
     file(path, context.globals.extra_file.as_deref(), context)
 }
 
-/// Reads a file, and warns of what is not as on its server. Errors name the file.
+/// Loads the configuration at `path` together with `extra_file`. Warns of what may differ from the server, such as
+/// unexpanded variables and missing template files. Parse errors name the file.
 pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result<Loaded, CtlError> {
     let text = config::read(path)?;
     let name = path.display().to_string();
@@ -50,7 +51,8 @@ pub fn file(path: &Path, extra_file: Option<&Path>, context: &Context) -> Result
     Ok(loaded)
 }
 
-/// Notes about variables that are not expanded, and about documents after the first.
+/// Returns warnings about `$(NAME)` variables that are not expanded, and about YAML documents after the first, which
+/// are ignored.
 pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
     let variables = environment::unexpanded(places, context.globals.expand_env).map(|(place, what)| Note {
         kind: Some(Kind::Variable),
@@ -70,12 +72,13 @@ pub fn unread(text: &str, places: &[Place], context: &Context) -> Vec<Note> {
     variables.chain(second).collect()
 }
 
-/// The items of `templates`, by their paths.
+/// Returns the entries of the `templates` list by their paths, such as `templates[0]`.
 pub fn template_places(places: &[Place]) -> HashMap<&str, &Place> {
     places.iter().filter(|place| place.path.starts_with("templates[")).map(|place| (&*place.path, place)).collect()
 }
 
-/// Applies `--template.dir`, and returns a note for each pattern that matches no file.
+/// Applies `--template.dir` to the template patterns of `loaded`, and returns a note for each pattern that matches no
+/// file.
 pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
     let patterns = template_places(places);
     let mut notes = Vec::new();
@@ -100,20 +103,22 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
     notes
 }
 
-/// The pattern below `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`. By default `FROM` is the pattern's folder, up to
-/// a wildcard.
+/// Rewrites `pattern` for one `--template.dir` value `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`: the prefix `FROM`
+/// becomes `DIRECTORY`. `FROM` defaults to the pattern's directory, up to the first wildcard. Returns `None` if
+/// `pattern` is not below `FROM`.
 fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
     let folder = pattern.ancestors().skip(1).find(|above| !above.to_string_lossy().contains(['*', '?', '[']))?;
     let (from, to) = dir.split_once('=').map_or((folder, dir), |(from, to)| (Path::new(from), to));
     Some(Path::new(to).join(pattern.strip_prefix(from).ok()?))
 }
 
-/// The configuration that a server runs, without its secrets and the values of its variables.
+/// Fetches and parses the configuration that `server` runs. Secrets and the values of environment variables are masked
+/// in it.
 pub async fn running(server: &Server, context: &Context) -> Result<Loaded, CtlError> {
     of_status(&server.status().await?.value.config, context)
 }
 
-/// The configuration that a server's status shows.
+/// Parses the configuration in a server's `status`.
 pub fn of_status(status: &StatusConfig, context: &Context) -> Result<Loaded, CtlError> {
     fn ungroup(route: &Route, ids: &[String]) -> Arc<Route> {
         let route = Route { routes: route.routes.iter().map(|child| ungroup(child, ids)).collect(), ..route.clone() };
@@ -130,7 +135,8 @@ pub fn of_status(status: &StatusConfig, context: &Context) -> Result<Loaded, Ctl
     Ok(loaded)
 }
 
-/// Tries [`STAND_INS`] for hidden values until the text is valid. A server writes each key on a line of its own.
+/// Parses `text`, and replaces invalid `$(NAME)` values by one of [`STAND_INS`] after another until it is valid. This
+/// relies on the server writing each key on a line of its own.
 fn with_stand_ins(text: &str, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let mut hidden = places(text);

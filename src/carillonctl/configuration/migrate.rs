@@ -1,6 +1,6 @@
 //! `migrate`: shows what Carillon will do with the flags, the configuration and the data of an Alertmanager.
 //!
-//! Whether it starts is decided by the server's own start, in a [rehearsal](app::rehearse).
+//! To find out whether Carillon would start, it does a dry run of the server's own startup code, [`app::rehearse`].
 
 use std::{
     fs,
@@ -32,10 +32,11 @@ const WAY_BACK: &str = "rollback";
 const TEMPLATE: &str = "a template will fail";
 const SAME: &str = "as in Alertmanager";
 
-/// With its defaults, Prometheus posts a firing alert again at every second evaluation, and evaluates once a minute.
+/// The `--dispatch.start-delay` that is advised. With its defaults, Prometheus evaluates once a minute and resends a
+/// firing alert at every second evaluation, so all alerts arrive within this time.
 const START_DELAY: Duration = Duration::from_secs(120);
 
-/// Notes on flags. Where the text begins with [`SAME`] the flag has the same meaning as in Alertmanager.
+/// The name of a flag, and the note to print for it. A note that begins with [`SAME`] is shown as "ok".
 const FLAG_NOTES: [(&str, &str); 18] = [
     ("web.ui-path", "without effect: the web UI is part of the program"),
     ("auto-gomemlimit", "without effect: there is no garbage collector"),
@@ -63,7 +64,7 @@ const FLAG_NOTES: [(&str, &str); 18] = [
     ("config.file", "read as in Alertmanager; see below"),
 ];
 
-/// Flags that Alertmanager refuses.
+/// The flags that only Carillon has. Alertmanager refuses to start with them.
 const OWN_FLAGS: [&str; 18] = [
     "config.auto-reload",
     "config.auto-reload-interval",
@@ -88,12 +89,12 @@ const OWN_FLAGS: [&str; 18] = [
 const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
                          keys below 1,024 bits or SHA-1 in the handshake (docs/differences.md). Send a test notification after the switch";
 
-/// The Alertmanager of Debian and Ubuntu has other default paths.
+/// The default configuration file of Debian's and Ubuntu's Alertmanager package, whose default paths differ from
+/// upstream's.
 const DEBIAN_CONFIG: &str = "/etc/prometheus/alertmanager.yml";
 const DEBIAN_FLAGS: &str = "works without flags. Here they have to be given: --config.file=/etc/prometheus/alertmanager.yml \
                             --storage.path=/var/lib/prometheus/alertmanager";
 
-/// Severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Severity {
     Good,
@@ -104,11 +105,13 @@ enum Severity {
 
 struct Finding {
     severity: Severity,
-    /// The flag, file or part.
+    /// The subject of the finding, such as a flag or a file. It is printed before `text`.
     about: String,
     text: String,
 }
 
+/// Checks the flags, the configuration, the data and the cluster settings, and prints the findings.
+///
 /// # Errors
 /// Carillon would not start with these flags and files.
 pub async fn run(args: &MigrateArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -168,7 +171,7 @@ fn part_of(error: &StartError) -> &'static str {
 
 struct Report {
     findings: Vec<Finding>,
-    /// How many of them were printed already.
+    /// The number of `findings` that have been printed.
     printed: usize,
     start_delay_advice: Option<String>,
     clock: Clock,
@@ -311,7 +314,8 @@ impl Report {
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 
-    /// Only a node with peers is told to wait: without them, the delay makes real pages late.
+    /// Adds a note that `--dispatch.start-delay` keeps inhibited alerts from being notified at the first start. The
+    /// conclusion advises the flag only for a node with peers, because on a single node it delays all notifications.
     fn start_delay(&mut self, options: &Options) {
         let given = options.flags.iter().find(|flag| flag.name == "dispatch.start-delay" && !flag.is_default);
         let instead = given.map(|flag| format!(" instead of {}", flag.value)).unwrap_or_default();
@@ -332,7 +336,8 @@ impl Report {
         self.start_delay_advice = has_peers.then_some(advice);
     }
 
-    /// Alertmanager forgets a notification at the end of the retention, and so repeats it early.
+    /// Adds a note for each `repeat_interval` above `retention`. Alertmanager forgets a notification after `retention`
+    /// and so repeats it early, while Carillon waits for the whole interval.
     fn long_repeats(&mut self, root: &Route, retention: Duration) {
         let mut routes = root.all_routes();
         routes.retain(|route| route.repeat_interval > retention);

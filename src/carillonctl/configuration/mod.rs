@@ -1,4 +1,4 @@
-//! The commands about configurations and templates.
+//! The commands that check and show configurations and templates, and `migrate`.
 
 pub(super) mod check_config;
 pub(super) mod config_show;

@@ -1,23 +1,23 @@
-//! An error or a warning about a file, with its place.
+//! An error or a warning about a file, with its line and key.
 
 /// An error or warning about a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Note {
-    /// Of a warning.
+    /// The category of a warning, which `--ignore` can name. `None` for errors, and for notes that cannot be ignored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<Kind>,
     pub line: Option<u32>,
-    /// `route.routes[0].receiver`; empty if it concerns no single key.
+    /// The path of the key, such as `route.routes[0].receiver`. Empty if the note concerns no single key.
     pub path: String,
     #[serde(rename = "message")]
     pub what: String,
-    /// What is allowed instead, or advice; may be empty.
+    /// Advice on how to fix the problem, such as the allowed values. May be empty.
     #[serde(rename = "advice")]
     pub allowed: String,
 }
 
 impl Note {
-    /// `FILE:LINE: KEY: what`, and `allowed` in a second line.
+    /// Formats the note as `FILE:LINE: KEY: what`, with `allowed` on a second line.
     pub fn text(&self, file: &str) -> String {
         let line = self.line.map_or_else(String::new, |line| format!(":{line}"));
         let path = if self.path.is_empty() { String::new() } else { format!("{}: ", self.path) };
@@ -54,7 +54,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Whether `--strict` accepts it.
+    /// Whether findings of this kind are only notes, which do not fail `--strict`.
     pub fn is_only_note(self) -> bool {
         matches!(self, Kind::AbsentFile | Kind::SilentFallback | Kind::UngroupedPager)
     }

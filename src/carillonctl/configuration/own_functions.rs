@@ -1,4 +1,5 @@
-//! Finds the templates that would fail after going back to Alertmanager, because they use what it lacks.
+//! Finds the templates that would fail after a rollback to Alertmanager, because they use functions or fields that only
+//! Carillon has.
 
 use std::path::PathBuf;
 
@@ -9,12 +10,13 @@ use crate::{
     template::{self, Templates},
 };
 
-/// Notes for each such template file, and for each such value. `places` are those of the main file.
+/// Returns notes for the template files and configuration values that use what only Carillon has. `places` lists the
+/// keys of the main configuration file.
 pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
     let patterns = template_places(places);
     let mut notes = Vec::new();
     for (index, pattern) in loaded.config.templates.iter().enumerate() {
-        // The patterns of `--config.extra-file` have no place, and Alertmanager never reads them.
+        // The patterns of `--config.extra-file` are not in `places`, and Alertmanager never reads them.
         let path = format!("templates[{index}]");
         if let Some(place) = patterns.get(&*path) {
             notes.extend(of_files(pattern.clone(), place));
@@ -25,7 +27,7 @@ pub fn notes(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
     }
 
     for place in places {
-        // In a payload, keys are templates too.
+        // In a custom `payload`, keys are templates too.
         for source in [&place.key, &place.value] {
             notes.extend(note(place, source, "cannot render this template"));
             notes.extend(note_on_new_alerts(place, source, "this template"));
@@ -64,7 +66,8 @@ fn note(place: &Place, source: &str, outcome: &str) -> Option<Note> {
     Some(Note { line: Some(place.line), path: place.path.clone(), what, ..Note::default() })
 }
 
-/// Unlike an unknown function, this does not keep Alertmanager from loading a file.
+/// Returns a note if the template `source` uses `.Alerts.New`. Unlike an unknown function, this field fails in
+/// Alertmanager only when the template is rendered, not when it is loaded.
 fn note_on_new_alerts(place: &Place, source: &str, subject: &str) -> Option<Note> {
     if !source.contains("{{") || !template::uses_new_alerts(source) {
         return None;

@@ -18,6 +18,8 @@ use crate::{
     pipeline::{Router, on_call::is_watched},
 };
 
+/// Runs `config routes show` or `config routes test`.
+///
 /// # Errors
 /// The configuration or a label is invalid, or the alert goes to other receivers than expected.
 pub async fn run(args: &RoutesArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -33,7 +35,7 @@ pub async fn run(args: &RoutesArgs, context: &Context, out: &mut dyn Write) -> R
     }
 }
 
-/// The configuration of the file if there is one, else that of the server.
+/// Loads the configuration from `file`, or from the server if `file` is `None`.
 async fn load(file: Option<&Path>, context: &Context) -> Result<Arc<Config>, CtlError> {
     let loaded = match file {
         Some(file) => {
@@ -60,7 +62,7 @@ fn show(root: &Route, out: &mut dyn Write) -> Result<(), CtlError> {
 }
 
 fn test_labels(root: &Arc<Route>, labels: &Labels, args: &RoutesTestArgs, out: &mut dyn Write) -> Result<(), CtlError> {
-    // Each alert has a route, if only the root.
+    // Every alert matches at least the root route.
     let found = leading_to(root, &Router::new(root).targets(labels)).unwrap_or_else(|| whole(root));
     let mut receivers = Vec::new();
     found.collect_receivers(&mut receivers);
@@ -80,7 +82,9 @@ fn test_labels(root: &Arc<Route>, labels: &Labels, args: &RoutesTestArgs, out: &
     Err(CtlError::AlreadyPrinted)
 }
 
-/// A route for `NotificationUndelivered` matches a test alert even if it names a receiver that does not exist.
+/// Warns if `labels` are those of a `NotificationUndelivered` alert that Carillon would never raise, and fails with
+/// `--verify.receivers`. Routing alone would accept such an alert even if its `receiver` label names no existing
+/// receiver.
 fn check_watch(config: &Config, labels: &Labels, args: &RoutesTestArgs) -> Result<(), CtlError> {
     if !is_undelivered_alarm(labels) || is_watched(config, labels) {
         return Ok(());
@@ -99,7 +103,7 @@ fn check_watch(config: &Config, labels: &Labels, args: &RoutesTestArgs) -> Resul
     Ok(())
 }
 
-/// If a label is given twice, the last value counts.
+/// Parses `name=value` arguments into labels. If a name is given twice, the last value counts.
 fn labels(args: &[String], mode: ParseMode) -> Result<Labels, CtlError> {
     let mut labels = BTreeMap::new();
     for arg in args {
@@ -114,10 +118,11 @@ fn labels(args: &[String], mode: ParseMode) -> Result<Labels, CtlError> {
     Ok(Labels::from_pairs(labels))
 }
 
-/// A route as it is drawn.
+/// A node of the printed routing tree.
 struct Drawn {
     line: String,
-    /// The receiver that gets the alert, if only matching routes are drawn and this is the last one of its branch.
+    /// The receiver that gets the tested alert at this route. `None` for inner routes, and when the whole tree is
+    /// drawn.
     receiver: Option<String>,
     children: Vec<Drawn>,
 }
@@ -144,7 +149,7 @@ fn whole(route: &Route) -> Drawn {
     }
 }
 
-/// The branches that end in one of `targets`; `None` if this route has none.
+/// Returns the subtree of `route` with only the branches that end in one of `targets`, or `None` if no branch does.
 fn leading_to(route: &Route, targets: &[&Route]) -> Option<Drawn> {
     let children: Vec<Drawn> = route.routes.iter().filter_map(|child| leading_to(child, targets)).collect();
     if !children.is_empty() {

@@ -1,7 +1,7 @@
-//! `template render`: expands a text as in a notification.
+//! `template render`: expands a template text as a notification would.
 //!
-//! It knows the shipped templates and those of the given files, as the server does. `--template.data` takes the JSON
-//! that the template `{{ toJson . }}` prints.
+//! The text can use the default templates and those of the given files, as on the server. `--template.data` takes the
+//! JSON that the template `{{ toJson . }}` prints.
 
 use std::{io::Write, path::Path};
 
@@ -43,7 +43,7 @@ fn read(path: &Path) -> Result<Data, CtlError> {
     Data::from_json(&text).map_err(|source| CtlError::Data { path: path.to_owned(), source })
 }
 
-/// amtool's example data: a firing and a resolved alert.
+/// Returns amtool's example data, which has a firing and a resolved alert.
 fn example(clock: &Clock) -> Data {
     let now = clock.now();
     let ago = |minutes| {

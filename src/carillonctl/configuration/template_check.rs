@@ -23,10 +23,10 @@ use crate::{
     template::Templates,
 };
 
-/// Limit for one integration, in case that it waits for something.
+/// The time limit for the dry run of one integration, in case the integration blocks.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One note for each integration with a template that fails.
+/// Returns one note for each integration with a template that fails for the sample alert.
 pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
     let lines = LazyLock::new(|| lines_by_path(places));
     let mut first_routes = HashMap::new();
@@ -68,7 +68,7 @@ async fn fault(
 ) -> Option<String> {
     let random = Random::seeded(0);
     let dry_run = Some(DryRun::offline());
-    // An error here is no template's: certificates may exist only on the server.
+    // An error here is not reported, since it is no template error: certificates may exist only on the server.
     let notifier =
         trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;
 

@@ -1,11 +1,11 @@
-//! Finds matchers of one label that no value satisfies together. What cannot be proved is not reported.
+//! Finds matchers on one label that no value can satisfy together. Only contradictions that can be proved are reported.
 
 use std::fmt;
 
 use super::matchers::matches_everything;
 use crate::alert::matcher::{MatchOp, Matcher};
 
-/// Two or more matchers of one label.
+/// Two or more matchers on one label that no value satisfies together.
 pub struct Contradiction<'m>(Vec<&'m Matcher>);
 
 impl<'m> Contradiction<'m> {
@@ -19,7 +19,8 @@ impl<'m> Contradiction<'m> {
         labels.find(|alike| alike.len() > 1 && exclude_each_other(alike)).map(|alike| Contradiction(alike.to_vec()))
     }
 
-    /// What to write instead, if all the matchers are in the list `key`.
+    /// Returns advice on how to resolve the contradiction. `key` names the list that has the matchers, such as
+    /// `source_matchers`.
     pub fn advice(&self, key: &str) -> String {
         match self.alternatives() {
             Some(either) => format!("all matchers must hold. For any of these values, write {either} in {key} instead"),

@@ -1,4 +1,4 @@
-//! Finds the earlier route that takes all alerts of a later one.
+//! Finds routes that are unreachable because an earlier sibling takes all their alerts.
 
 use std::collections::HashMap;
 
@@ -8,25 +8,27 @@ use crate::{
     config::Route,
 };
 
-/// Routes without `continue`: alerts that match them do not reach later ones.
+/// An index of the sibling routes without `continue` seen so far. An alert that matches one of them reaches no later
+/// sibling.
 #[derive(Default)]
 pub struct EarlierRoutes<'r> {
     all: Vec<EarlierRoute<'r>>,
-    /// Indices into `all`, ascending. Each route is filed under the clues of its rarest condition.
+    /// For each key, the ascending indexes into `all` of the routes stored under it. A route is stored under the keys
+    /// of its rarest matcher only.
     by_clue: HashMap<Clue<'r>, Vec<usize>>,
 }
 
-/// What a later route must have to imply a condition.
+/// A key by which earlier routes are looked up: something that a later route must have to imply one of their matchers.
 #[derive(PartialEq, Eq, Hash)]
 enum Clue<'r> {
     Nothing,
-    /// A matcher of this label with this text, or with it among its literals.
+    /// A matcher on this label that has this value, or lists it among its literal alternatives.
     Text(&'r str, &'r str),
-    /// Any literals for this label.
+    /// Any matcher on this label that matches only literal values.
     Literals(&'r str),
 }
 
-/// A matcher that implies `condition` has one of these.
+/// Returns the keys for `condition`. Every matcher that implies `condition` has at least one of them.
 fn clues(condition: &Matcher) -> Vec<Clue<'_>> {
     let name = condition.name();
     match condition.literals() {
@@ -56,7 +58,8 @@ impl<'r> EarlierRoutes<'r> {
         self.all.push(EarlierRoute { index, conditions });
     }
 
-    /// The first route that takes all alerts of `later`: each of its conditions is implied by a matcher of `later`.
+    /// Returns the index of the first earlier route that takes all alerts of `later`. That is the case if each of the
+    /// earlier route's matchers is implied by a matcher of `later`.
     pub fn first_for(&self, later: &'r Route) -> Option<usize> {
         let covers = |candidate: &&EarlierRoute| {
             let is_implied = |condition: &&Matcher| later.matchers.iter().any(|given| given.implies(condition));

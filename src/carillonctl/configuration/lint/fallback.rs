@@ -1,4 +1,5 @@
-//! Warns of routes for `NotificationUndelivered` that wake nobody.
+//! Warns of fallback routes that would notify nobody. A fallback route is a route for `NotificationUndelivered`, the
+//! alert that Carillon raises when a receiver keeps failing. The route is said to watch that receiver.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -17,14 +18,14 @@ const EMPTY_ADVICE: &str = "give it an integration that wakes somebody";
 const CHAIN_ADVICE: &str = "for a second fallback, give it the matchers of the first one and a longer group_wait, \
                             and set continue: true in the first";
 
-/// What is said of one route.
+/// A warning about one route, with advice.
 struct Remark {
     kind: Kind,
     what: String,
     advice: &'static str,
 }
 
-/// By the id of their route.
+/// The remarks by route id.
 type Remarks = HashMap<Arc<str>, Remark>;
 
 impl Lint<'_> {
@@ -50,12 +51,13 @@ impl Lint<'_> {
     }
 }
 
-/// Finds the fallbacks without an integration, and those that watch only another fallback.
+/// Returns a remark for each fallback route whose receiver has no integration, or that watches only another fallback's
+/// receiver.
 fn silent_fallbacks(config: &Config) -> Remarks {
     let router = Router::new(&config.route);
     let possible = Watched::possible(config, &router);
 
-    // For each route: the first integration that it watches, or a better one that gets ordinary alerts.
+    // For each fallback route, one integration that it watches, preferably one that gets ordinary alerts.
     let mut watching: HashMap<&str, (&Route, Watched)> = HashMap::new();
     for watched in Watched::candidates(&config.route, &config.receivers) {
         for route in router.fallbacks_of(&watched.alarm_labels(&[])) {
@@ -88,7 +90,8 @@ fn silent_fallbacks(config: &Config) -> Remarks {
 mod tests {
     use super::{super::tests::notes, *};
 
-    /// `ALARM` stands for the matcher of the name.
+    /// Returns the messages of this `kind` for `routes`, in which `ALARM` stands for
+    /// `alertname=NotificationUndelivered`.
     fn remarks(kind: Kind, routes: &str) -> Vec<String> {
         let routes = routes.replace("ALARM", "alertname=NotificationUndelivered");
         let hook = "webhook_configs: [{url: 'http://127.0.0.1/'}]";

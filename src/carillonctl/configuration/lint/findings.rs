@@ -1,4 +1,4 @@
-//! The warnings that the checks of one file collect, each with its line.
+//! Collects the lint warnings for one configuration file, each with its line.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ impl Lint<'_> {
         self.notes.push(Note { kind: Some(kind), line, path: path.to_owned(), what, allowed: advice.to_owned() });
     }
 
-    /// The path of a key of the route if it is set, else that of the route.
+    /// Returns `path.key` if the file has that key, else `path`.
     pub fn at(&self, path: &str, key: &str) -> String {
         let with_key = format!("{path}.{key}");
         if self.lines.contains_key(&*with_key) { with_key } else { path.to_owned() }

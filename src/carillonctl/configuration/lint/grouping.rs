@@ -1,13 +1,14 @@
-//! Remarks on routes whose alerts all share one incident of a pager.
+//! Finds routes to a paging service that have no `group_by`, so that all their alerts share one incident.
 
 use super::findings::Lint;
 use crate::{carillonctl::configuration::note::Kind, config::Route};
 
-/// The services that keep one incident for each group key.
+/// The kinds of integration whose service keeps one incident for each group key.
 const WITH_INCIDENTS: [&str; 4] = ["pagerduty", "opsgenie", "victorops", "incidentio"];
 
 impl Lint<'_> {
-    /// Looks at `route` and its children, as far as they lack a `group_by`. An empty list counts as one.
+    /// Adds a note for `route` and each route below it that leads to a paging service without setting or inheriting
+    /// `group_by`. An explicit `group_by: []` counts as set.
     pub fn ungrouped_pagers(&mut self, route: &Route, parent: Option<&Route>, path: &str) {
         let is_set = self.lines.contains_key(&*format!("{path}.group_by"));
         if is_set || route.group_by_all || !route.group_by.is_empty() {
@@ -32,7 +33,7 @@ impl Lint<'_> {
     }
 }
 
-/// Whether an alert can end at this route, because no child takes all alerts.
+/// Whether an alert can end at `route`, which is the case unless a child without matchers takes all alerts.
 fn keeps_alerts(route: &Route) -> bool {
     route.routes.iter().all(|child| !child.matchers.is_empty())
 }

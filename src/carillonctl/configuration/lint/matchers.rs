@@ -7,7 +7,8 @@ use crate::{
 };
 
 impl Lint<'_> {
-    /// `key` is the list of the route or rule in which a matcher is written with its operator.
+    /// Warns of probable typos in `matchers`, and of regular expressions that match everything. `key` is the list that
+    /// the advice names, such as `source_matchers`.
     pub(super) fn matchers(&mut self, matchers: &[Matcher], path: &str, key: &str) {
         let at = self.at(path, "matchers");
         for matcher in matchers {
@@ -45,8 +46,8 @@ impl Lint<'_> {
     }
 }
 
-/// Whether a regular expression matches all of some very different samples. For `!~` it means that the matcher matches
-/// nothing.
+/// Whether the regular expression of `matcher` seems to match every value, judged by a few very different samples. With
+/// `!~`, the matcher then matches nothing.
 pub fn matches_everything(matcher: &Matcher) -> bool {
     const SAMPLES: [&str; 5] = ["", "a", "0", "zq-7/ü x", "\u{1F514}=\"{}\\"];
     let wanted = matcher.op() == MatchOp::Regex;
@@ -65,7 +66,7 @@ mod tests {
         format!("matchers:\n    - {matchers}")
     }
 
-    /// Writes what the advice says. That must bring no warning, and tell the two values apart.
+    /// Asserts that the advised matcher causes no warning, matches `wanted`, and does not match `unwanted`.
     fn follow(advice: &str, wanted: &str, unwanted: &str) {
         let text = file(&list(advice));
         let loaded = load(&text);

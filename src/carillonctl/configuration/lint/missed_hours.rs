@@ -1,5 +1,5 @@
-//! Warns of a route whose flushes can skip its hours day after day. A group is flushed each `group_interval` from its
-//! first alert on, and not when its hours begin.
+//! Warns of a route whose flushes can miss its active hours day after day, so that nothing is sent. A group is flushed
+//! every `group_interval`, counted from its first alert, and not when a time interval begins or ends.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -19,18 +19,19 @@ use crate::{
 };
 
 const DAY: i64 = 24 * 60 * 60;
-/// A route that skips its hours on fewer days in a row merely sends late.
+/// The minimum number of consecutive missed days for a warning. A route that misses fewer merely sends late.
 const MISSED_DAYS_MIN: usize = 7;
-/// Hours that come once a month can be missed that often within this time.
+/// How far ahead the check looks. It is long enough for monthly hours to be missed `MISSED_DAYS_MIN` times.
 const HORIZON: TimeDelta = TimeDelta::days(250);
 
-/// People write a whole day as 00:01 to 23:59. So these seconds make neither a pause nor, between mutes, a window.
+/// The longest gap, in seconds, that is ignored, because people write a whole day as 00:01 to 23:59. Such a gap neither
+/// splits a window nor counts as a window between two mute intervals.
 const MIDNIGHT_GAP: i64 = 120;
 
-/// A time in which a route may notify, in seconds from now.
+/// A time range in which a route may notify, in seconds since the start of the current day (UTC).
 type Window = Range<i64>;
 
-/// What [`missed_window`] has said, by the active intervals, the mute intervals and `group_interval`.
+/// A cache of the results of [`missed_window`], by active intervals, mute intervals and `group_interval`.
 type Checked<'c> = HashMap<(&'c [String], &'c [String], Duration), Option<Duration>>;
 
 impl<'c> Lint<'c> {
@@ -70,13 +71,14 @@ fn can_be_muted_and_notifies(config: &Config, route: &Route) -> bool {
     has_intervals && has_integrations && keeps_alerts
 }
 
-/// The usual length of the route's windows, if its flushes can keep missing them.
+/// If the flushes of `route` can keep missing its windows, returns the median length of the windows that are shorter
+/// than `group_interval`. Otherwise returns `None`.
 fn missed_window(config: &Config, route: &Route, now: Time) -> Option<Duration> {
     let interval = delta(route.group_interval).num_seconds().max(1);
     let windows = windows(config, route, now);
     let short = || windows.iter().filter(|window| window.end - window.start < interval);
 
-    // The worst group is flushed just when some window has closed.
+    // In the worst case, a group is flushed just as some window closes.
     let phases: BTreeSet<i64> = short().map(|window| window.end % interval).collect();
     if !phases.into_iter().any(|phase| keeps_missing(&windows, phase, interval)) {
         return None;

@@ -27,14 +27,15 @@ use crate::{
     pipeline::on_call::RouteFault,
 };
 
-/// The cluster for which the file is meant.
+/// The size and peer timeout of the cluster that will use the configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct Cluster {
     pub nodes: u32,
     pub peer_timeout: Duration,
 }
 
-/// All warnings, in the order of the file's parts.
+/// Runs all checks on `config`, and returns the warnings: those about routes first, then receivers, inhibition rules
+/// and time intervals. `places` lists the file's keys with their lines.
 pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> Vec<Note> {
     let mut lint = Lint { config, lines: lines_by_path(places), notes: Vec::new() };
 
@@ -49,7 +50,8 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> V
 }
 
 impl Lint<'_> {
-    /// `above` has the matchers of all routes above this one, unless they contradict each other.
+    /// Checks `route` and all routes below it. `above` has the matchers of its ancestors, or is `None` if those
+    /// contradict each other.
     fn route(
         &mut self,
         route: &Route,
@@ -87,7 +89,8 @@ impl Lint<'_> {
         }
     }
 
-    /// The matchers that all alerts of the route match. If no alert can, it warns instead.
+    /// Returns the matchers of `route` together with those `above` it. If they contradict each other, warns that the
+    /// route is unreachable and returns `None`.
     fn reachable<'m>(&mut self, route: &'m Route, above: &[&'m Matcher], path: &str) -> Option<Vec<&'m Matcher>> {
         let at = self.at(path, "matchers");
         if let Some(found) = Contradiction::among(route.matchers.iter()) {
@@ -108,7 +111,8 @@ impl Lint<'_> {
         Some(in_force)
     }
 
-    /// Checks intervals where they are set, not in each child that inherits them.
+    /// Checks `repeat_interval` and `group_interval` in the route that changes them, not in each child that inherits
+    /// them.
     fn intervals(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
         let inherits_group = parent.is_some_and(|parent| parent.group_interval == route.group_interval);
         let inherits_repeat = parent.is_some_and(|parent| parent.repeat_interval == route.repeat_interval);
@@ -128,7 +132,7 @@ impl Lint<'_> {
         let at = self.at(path, "repeat_interval");
 
         if repeat < group && is_heartbeat_route(self.config, route) {
-            // This is the usual way to get a repeat at every flush.
+            // No warning: for a heartbeat, this is the usual way to get a repeat at every flush.
         } else if repeat < group {
             let what = format!("repeat_interval {} is below group_interval {}", text(repeat), text(group));
             self.add(
@@ -170,7 +174,7 @@ impl Lint<'_> {
             ("active_time_intervals", &route.active_time_intervals, &parent.active_time_intervals),
         ] {
             let missing: Vec<&str> = above.iter().filter(|name| !own.contains(name)).map(String::as_str).collect();
-            // A route that has the key, even with an empty list, says what it means.
+            // A route that sets the key, even to an empty list, overrides its parent on purpose.
             if !missing.is_empty() && !self.lines.contains_key(&*format!("{path}.{key}")) {
                 let what = format!("{key} of the parent are not inherited: {} not here", are(&missing));
                 self.add(
@@ -194,7 +198,8 @@ impl Lint<'_> {
         }
     }
 
-    /// Warns of hours in one item and working days in another. Nights beside weekends are meant that way.
+    /// Warns of a time interval with `times` in one item and working days in another, which matches either instead of
+    /// both. Nights in one item and weekends in another are intended, and get no warning.
     fn time_intervals(&mut self, config: &Config, places: &[Place]) {
         let has_dates = |spec: &Spec| spec.days_of_month.is_some() || spec.months.is_some() || spec.years.is_some();
         let is_hours = |spec: &Spec| spec.times.is_some() && spec.weekdays.is_none() && !has_dates(spec);
@@ -222,7 +227,7 @@ fn are(names: &[&str]) -> String {
 /// Names of ports that the email integration accepts.
 const PORTS: [&str; 4] = ["smtp", "submission", "submissions", "smtps"];
 
-/// Mail servers with an invalid port: every mail would fail.
+/// Returns a warning for each smarthost with an invalid port, with which every mail would fail.
 pub fn unknown_ports(places: &[Place]) -> impl Iterator<Item = Note> {
     let servers = places.iter().filter(|place| ["smarthost", "smtp_smarthost"].contains(&place.key.as_str()));
     servers.filter_map(|place| {

@@ -17,8 +17,8 @@ impl Lint<'_> {
         }
     }
 
-    /// A rule with only a target mutes it for good, and one with a source and `equal` mutes all alerts of a host or a
-    /// cluster. Both are usual.
+    /// Warns of a rule without a target, unless it has both a source and `equal`, which is the usual way to mute all
+    /// alerts of a host or cluster. A rule with only a target mutes that target permanently, which is usual too.
     fn missing_target(&mut self, rule: &InhibitRule, path: &str) {
         if !rule.target.is_empty() {
             return;
