@@ -1,4 +1,4 @@
-//! What the nodes of a cluster answer when the doctor asks them.
+//! The types for what `cluster doctor` learns from each node.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,14 +7,14 @@ use crate::carillonctl::error::ServerError;
 pub const CARILLON: &str = "carillon";
 pub const ALERTMANAGER: &str = "alertmanager";
 
-/// The answer from one URL.
+/// The URL of a node, and its report or the reason why there is none.
 #[derive(Debug)]
 pub struct Asked {
     pub url: String,
     pub answer: Result<Node, Failure>,
 }
 
-/// Why a node gave no status.
+/// Why the request for a node's status failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Failure {
     #[error("{0}")]
@@ -37,54 +37,57 @@ impl From<ServerError> for Failure {
 #[serde(rename_all = "camelCase")]
 pub struct Node {
     pub name: String,
-    /// `carillon` or `alertmanager`.
+    /// The program that the node runs: `carillon` or `alertmanager`.
     pub program: &'static str,
-    /// `ready`, `settling`, `disabled`.
+    /// The node's cluster status: `ready`, `settling` or `disabled`.
     pub status: String,
     pub version: String,
     pub revision: String,
-    /// Of the configuration file; `None` if the metrics cannot be read.
+    /// The hash of the node's configuration. `None` if its metrics cannot be read.
     pub config_hash: Option<String>,
     pub store_degraded: bool,
-    /// The last reload was refused.
+    /// Whether the last reload of the configuration failed.
     pub reload_failed: bool,
-    /// A recent post of alerts was refused for lack of rights.
+    /// Whether the node has recently rejected a post of alerts because the sender lacked permission.
     pub turns_alerts_away: bool,
-    /// What its configuration files have to no effect.
+    /// The parts of the configuration files that the node ignores.
     pub ignored_parts: Vec<String>,
-    /// The secret files that it cannot use; `None` if it is not known to check them.
+    /// The secret files that the node cannot use. `None` if the node is not known to check them, as with an older
+    /// release.
     pub unusable_files: Option<Vec<String>>,
-    /// The labels of the integrations whose notifications fail now.
+    /// The metric labels of the integrations whose notifications are failing now.
     pub failing: Vec<String>,
-    /// The labels of the deliveries since its start that were not as configured.
+    /// The metric labels of the integrations that have sent a degraded message since the node's start, such as one with
+    /// a substitute for a failed template.
     pub degraded: Vec<String>,
-    /// With `--receiver`.
+    /// The results of the test notification. Empty without `--receiver`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliveries: Vec<Delivery>,
-    /// All members that it knows, itself included.
+    /// All cluster members that the node knows, including itself.
     pub members: Vec<Member>,
 }
 
-/// A test notification through one integration.
+/// The result of a test notification through one integration.
 #[derive(Clone, Debug, Serialize)]
 pub struct Delivery {
-    /// `webhook[0]`; empty if the test could not be run.
+    /// The integration's name, such as `webhook[0]`. Empty if the test could not be run.
     pub integration: String,
     pub error: Option<String>,
-    /// Why it was delivered, but not as configured.
+    /// How the message was degraded, if it was delivered but not as configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }
 
-/// A node as another one sees it.
+/// A cluster member, as the queried node sees it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Member {
     pub name: String,
     pub address: String,
-    /// Empty for an Alertmanager, which reports only name and address.
+    /// The member's state, such as `alive`, `suspect` or `down`. Empty if the queried node is an Alertmanager, which
+    /// reports only names and addresses.
     pub state: String,
-    /// Empty unless a Carillon node reports it.
+    /// `carillon` or `alertmanager`. Empty if the queried node is an Alertmanager.
     pub program: String,
     pub version: String,
     #[serde(rename = "self")]
@@ -94,8 +97,8 @@ pub struct Member {
     pub round_trip_seconds: Option<f64>,
     pub clock_offset_milliseconds: Option<i64>,
     pub unacknowledged_deltas: Option<u64>,
-    /// Whether its packets arrive.
+    /// Whether the queried node receives UDP packets from this member. `None` if unknown.
     pub udp: Option<bool>,
-    /// Whether connections to it succeed.
+    /// Whether the queried node can connect to this member by TCP. `None` if unknown.
     pub tcp: Option<bool>,
 }

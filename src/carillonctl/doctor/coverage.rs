@@ -1,12 +1,15 @@
-//! What keeps the doctor from saying that all is well, although it is no fault of the cluster. Scripts wait for the
-//! exit code between restarts, and a receiver's outage must not stop them, so none of this changes it.
+//! The warnings of `cluster doctor`: checks that could not be made, and failing deliveries.
+//!
+//! They are not faults of the cluster, and do not change the exit status. Scripts wait for that status between
+//! restarts, and a receiver's outage must not stop them.
 
 use super::{
     answers::{ALERTMANAGER, Asked},
     examine::named,
 };
 
-/// A sentence for each delivery that goes wrong, and for what a node did not tell.
+/// Returns a warning for each failing or degraded delivery, for each check that a node does not support, and for a
+/// single node without a cluster.
 pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
     let mut warnings = Vec::new();
     for Asked { url, answer } in asked {

@@ -7,11 +7,13 @@ use serde::Serialize;
 use super::answers::{ALERTMANAGER, Asked, Delivery, Failure, Member, Node};
 use crate::config::secret_files;
 
-/// A larger offset makes times in logs and notifications misleading.
+/// The largest tolerated clock offset between two nodes, in milliseconds. A larger one makes times in logs and
+/// notifications misleading.
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
-/// Nodes compare their states every few seconds, so that a minute without it is a problem.
+/// The longest tolerated time since two nodes last exchanged state, in seconds. They normally do so every few seconds.
 const EXCHANGE_S_MAX: f64 = 60.0;
-/// Some changes are always on their way; so many mean that the peer is too slow.
+/// The largest tolerated number of changes that a peer has not acknowledged. Some are always in flight, but more than
+/// this means that the peer is too slow.
 const UNACKNOWLEDGED_MAX: u64 = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -20,7 +22,7 @@ pub(in crate::carillonctl) struct Problem {
     pub advice: String,
 }
 
-/// All problems, in the order in which to solve them.
+/// Returns all problems, in the order in which they should be solved.
 pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
     let mut found = Found::default();
     found.unreachable(asked);
@@ -39,7 +41,7 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
     found.clocks(&nodes);
     found.order(&nodes);
 
-    // Two programs have two versions, which is no problem during a migration.
+    // Alertmanagers and Carillon nodes are compared separately, since a mixed cluster is normal during a migration.
     let (alertmanagers, others): (Vec<_>, Vec<_>) =
         nodes.iter().copied().partition(|(_, node)| node.program == ALERTMANAGER);
     found.versions(&alertmanagers);
@@ -169,7 +171,7 @@ impl Found {
         }
     }
 
-    /// Nodes that others do not know.
+    /// Reports each member that some node knows and another does not.
     fn unknown_members(&mut self, nodes: &[(&str, &Node)]) {
         let clustered = || nodes.iter().filter(|(_, node)| !node.name.is_empty());
         let all: BTreeSet<&str> =
@@ -206,7 +208,7 @@ impl Found {
         }
     }
 
-    /// What one node reports about the connection to another.
+    /// Reports problems of the connection from `node` to `member`, as `node` sees it.
     fn connection(&mut self, node: &Node, member: &Member, nodes: &[(&str, &Node)]) {
         let from = &node.name;
         let to = &member.name;
@@ -290,7 +292,7 @@ impl Found {
         }
     }
 
-    /// All nodes must agree on the order in which they notify.
+    /// Reports if the nodes disagree about their positions, which are the order in which they notify.
     fn order(&mut self, nodes: &[(&str, &Node)]) {
         let mut views: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
         for (_, node) in nodes.iter().filter(|(_, node)| node.members.iter().any(|member| member.position.is_some())) {
@@ -381,7 +383,7 @@ mod tests {
         }
     }
 
-    /// Three healthy nodes, all of which were asked.
+    /// Returns the responses of three healthy nodes.
     fn cluster() -> Vec<Asked> {
         let names = ["a", "b", "c"];
         names

@@ -26,6 +26,8 @@ use super::{
 };
 use crate::{base::clock::Clock, web::access};
 
+/// Queries all nodes, and prints their view of the cluster and the problems found.
+///
 /// # Errors
 /// No URL is given, or problems were found (and printed).
 pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -58,7 +60,8 @@ async fn ask(server: &Server, receiver: Option<&str>) -> Asked {
     Asked { url, answer }
 }
 
-/// Sends a test that names the node, and resolves it.
+/// Has the node behind `server` send a test notification to `receiver`, and then resolve it. Returns the result for
+/// each integration.
 async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
     let node = if node.is_empty() { server.shown() } else { node };
     let test = async |resolved: bool| {
@@ -87,7 +90,8 @@ async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
     deliveries.into_values().collect()
 }
 
-/// Notes for each integration what went wrong in its last attempt. What is known already stays.
+/// Records in `deliveries` the error or degradation of each integration's last attempt. An earlier error is not
+/// overwritten.
 fn note_errors(attempts: Vec<TestAttempt>, deliveries: &mut BTreeMap<String, Delivery>) {
     let last: BTreeMap<_, _> =
         attempts.into_iter().map(|each| (format!("{}[{}]", each.integration, each.index), each)).collect();
@@ -118,7 +122,7 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         member.is_self |= member.name == cluster.name;
     }
 
-    // The status leaves out an empty list, so only the gauge tells a sound node from one of an older release.
+    // The status omits an empty list, so only the gauge distinguishes a healthy node from an older release.
     let unusable_files = &status.config.unusable_files;
     let checks_files = !unusable_files.is_empty() || metrics.contains_key("alertmanager_config_unusable_files");
 
@@ -144,13 +148,13 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
     }
 }
 
-/// The labels, in their braces, of a metric's series that are not 0.
+/// Returns the label sets, in braces, of the series of the metric `name` whose value is above 0.
 fn above_zero(metrics: &BTreeMap<String, String>, name: &str) -> Vec<String> {
     let series = metrics.iter().filter(|(_, value)| value.parse().is_ok_and(|value: f64| value > 0.0));
     series.filter_map(|(series, _)| series.strip_prefix(name)).map(str::to_owned).collect()
 }
 
-/// Writes a number out that Go shows with an exponent.
+/// Formats `number`, which Go may have written with an exponent, as a plain integer.
 fn whole(number: &str) -> String {
     number.parse::<f64>().map_or_else(|_| number.to_owned(), |number| format!("{number:.0}"))
 }

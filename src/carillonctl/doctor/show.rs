@@ -81,7 +81,7 @@ pub(super) fn text(
     Ok(writeln!(out, "\n{SCOPE}\n{verdict}")?)
 }
 
-/// Names the nodes whose test notifications have all arrived.
+/// Prints a line for each node whose test notifications were all delivered as configured.
 fn print_deliveries(nodes: &[&Node], out: &mut dyn Write) -> Result<(), CtlError> {
     for node in nodes {
         let delivers = !node.deliveries.is_empty()
@@ -106,7 +106,8 @@ fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &m
     Ok(())
 }
 
-/// Generated names, with their last characters. Those differ, while a ULID begins with the time.
+/// The generated node names (ULIDs and UUIDs), each with a short form. The short form keeps the end of the name,
+/// because a ULID begins with the time.
 struct Names<'a>(Vec<(&'a str, String)>);
 
 impl<'a> Names<'a> {
@@ -167,7 +168,7 @@ fn shown(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// A row for each node that was asked, a column for each node that any of them knows.
+/// Returns the connectivity table: a row for each queried node, and a column for each member that any of them knows.
 fn reach(nodes: &[&Node]) -> String {
     let known: BTreeSet<&str> =
         nodes.iter().flat_map(|node| node.members.iter().map(|member| member.name.as_str())).collect();
@@ -205,7 +206,7 @@ fn cell(member: &Member) -> String {
     }
 }
 
-/// A row for each pair of nodes, with all that the first reports of the second.
+/// Returns the table of `-o extended`: a row for each node and peer, with all that the node reports about the peer.
 fn pairs(nodes: &[&Node]) -> String {
     let mut table = Table::default();
     table.row([
@@ -239,7 +240,7 @@ fn pairs(nodes: &[&Node]) -> String {
     table.text()
 }
 
-/// The members that run this program, by their own answer or by that of a Carillon node.
+/// Returns the names of the members that run `program`, according to themselves or to a Carillon node.
 fn running<'a>(program: &str, nodes: &[&'a Node]) -> Vec<&'a str> {
     let mut names = BTreeSet::new();
     for node in nodes {
