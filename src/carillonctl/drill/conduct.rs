@@ -1,5 +1,5 @@
-//! Conducts a drill: checks the nodes, and then takes the script's steps while it listens to the nodes, the webhook and
-//! the user.
+//! The main loop of a drill. It checks the nodes, and then runs the script's steps while it handles responses from the
+//! nodes, notifications at the webhook, and signals.
 
 use std::{collections::BTreeMap, io, time::Duration};
 
@@ -22,7 +22,8 @@ use super::{
 };
 use crate::carillonctl::error::{CtlError, ServerError};
 
-/// The drill's own process may be held up this long, or for half of `--max-delay`. Beyond that its times mean nothing.
+/// The longest stall of the drill's own process that is tolerated, unless half of `--max-delay` is longer. After a
+/// longer stall, the measured delays mean nothing.
 const OWN_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 pub struct Drill<'a> {
@@ -30,16 +31,16 @@ pub struct Drill<'a> {
     pub record: Record,
     pub fleet: Fleet<'a>,
     pub script: Script,
-    /// The URL that the nodes' webhook needs.
+    /// The URL of the drill's listener, which the nodes' webhook must point to.
     pub webhook: String,
     pub live: Live,
     pub troubles: Troubles,
 }
 
-/// What may keep the drill from a verdict.
+/// The errors seen so far that may prevent a verdict.
 #[derive(Default)]
 pub struct Troubles {
-    /// Why nothing can be judged, whatever arrives.
+    /// The reason why the drill was aborted. Once it is set, there is no verdict, whatever arrives later.
     fatal: Option<String>,
     last_post_error: Option<String>,
     last_silence_error: Option<String>,
@@ -47,10 +48,10 @@ pub struct Troubles {
 }
 
 impl Drill<'_> {
-    /// Reads the configuration of each node, and posts nothing.
+    /// Checks the configuration of each node before any alert is posted.
     ///
     /// # Errors
-    /// It is not certain that the alerts would reach only the drill.
+    /// It is not certain that the drill's alerts would reach only the drill's webhook.
     pub async fn check_nodes(&mut self) -> Result<(), CtlError> {
         self.fleet.visit_all(&[], None, &self.record);
 
@@ -66,7 +67,7 @@ impl Drill<'_> {
         for (index, answer) in visits {
             let answer = match answer {
                 Ok(answer) => answer,
-                // A cache may still list a pod that is gone.
+                // A DNS cache may still list a pod that is gone.
                 Err(ServerError::NoAnswer { .. }) if self.fleet.is_from_dns(index) && is_any_answering => continue,
                 Err(ServerError::Refused { status: status @ (401 | 403), .. }) => {
                     let node = self.record.nodes[index].label();
@@ -85,7 +86,8 @@ impl Drill<'_> {
         self.check_all_are_named(peers)
     }
 
-    /// A node may get alerts from its peers, and a load balancer may pass a post to another node than the check.
+    /// Fails if one of `peers` is not among the checked nodes. An unchecked node could get the alerts from its peers,
+    /// or from a load balancer that sends a post to another node than the check.
     fn check_all_are_named(&self, mut peers: BTreeMap<String, String>) -> Result<(), CtlError> {
         peers.retain(|name, _| self.record.nodes.iter().all(|node| node.name != *name));
         if peers.is_empty() {
@@ -106,10 +108,10 @@ impl Drill<'_> {
         refusal.advice(&self.webhook).map_or_else(|| what.clone(), |advice| format!("{what}.\n{advice}"))
     }
 
-    /// Returns why there is no verdict, if there is none.
+    /// Runs the drill to its end. Returns `None` if a verdict is possible, or else the reason why not.
     ///
     /// # Errors
-    /// The system refuses a handler for a signal.
+    /// A signal handler cannot be installed.
     pub async fn play(&mut self, mut deliveries: mpsc::Receiver<Delivery>) -> io::Result<Option<String>> {
         let mut signals = StopSignals::new()?;
         let mut steps = interval(STEP);
@@ -155,7 +157,7 @@ impl Drill<'_> {
         self.live.update(&self.record, self.script.phase(), now);
     }
 
-    /// Gives up if the drill's own process was held up, or if the probe is overdue.
+    /// Aborts the drill if its own process has stalled, or if the first alert, the probe, is overdue.
     fn watch(&mut self, now: Duration, since_last_step: Duration) {
         if since_last_step > OWN_PAUSE_MAX.max(self.record.max_delay / 2) {
             self.give_up(format!("the drill's own process was held up for {}", length(since_last_step)));
@@ -254,7 +256,7 @@ impl Drill<'_> {
         self.script.stop();
     }
 
-    /// The first reason counts.
+    /// Stops the drill without a verdict. Only the first `reason` is kept.
     fn give_up(&mut self, reason: String) {
         if self.troubles.fatal.is_none() {
             self.live.say(self.run.now(), &format!("The drill stops: {}", reason.lines().next().unwrap_or_default()));

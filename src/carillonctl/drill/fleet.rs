@@ -1,4 +1,5 @@
-//! Keeps the visits to all nodes going, one at a time for each node, and follows the names that stand for several.
+//! Runs the drill's requests to all nodes, and tracks the addresses behind `dns+` URLs. The requests of one step to one
+//! node are called a visit, and each node has at most one visit in flight.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,56 +25,59 @@ use crate::{
     },
 };
 
-/// Before a URL that stands for each address of its host.
+/// The prefix of a URL that stands for all addresses of its host.
 const FOLLOW: &str = "dns+";
-/// A node that takes longer for a visit counts as away meanwhile, so that a short pause shows.
+/// The duration of a visit above which the node is recorded as unavailable for that time, so that short pauses show in
+/// the report.
 const SLOW_VISIT: Duration = Duration::from_secs(3);
 
-/// What a visit has brought.
+/// The result of one step's requests to one node.
 pub struct Visited {
-    /// The node's place in the record.
+    /// The node's index in `Record::nodes`.
     pub index: usize,
     pub answer: Result<Answer, ServerError>,
 }
 
 enum Finished {
     Visit(Box<Visit>),
-    /// The name's place in `Fleet::names`, and its addresses unless DNS has failed.
+    /// A finished DNS lookup: the index in `DrillNodes::names`, and the addresses, or `None` if DNS failed.
     LookUp(usize, Option<BTreeSet<IpAddr>>),
 }
 
+/// The host of a `dns+` URL, which is looked up at each step.
 struct Name {
     url: String,
     host: String,
-    /// The place of each address's node.
+    /// For each address that the host has had, the node's index in `Record::nodes`.
     nodes: BTreeMap<IpAddr, usize>,
     is_being_looked_up: bool,
 }
 
-/// Belongs to the node at the same place in the record.
+/// The request state of one node. It has the same index as the node in `Record::nodes`.
 struct Slot {
     server: Server,
-    /// `None` during a visit.
+    /// The node's client. `None` while a visit is in flight, which owns the client.
     link: Option<Link>,
-    /// The alerts that the next visit posts.
+    /// The numbers of the alerts that the next visit posts.
     pending: BTreeSet<u32>,
     is_from_dns: bool,
     is_listed: bool,
 }
 
+/// The nodes of a drill, with the requests and DNS lookups that are in flight.
 pub struct Fleet<'a> {
     run: &'a Run,
     context: &'a Context,
     names: Vec<Name>,
     slots: Vec<Slot>,
     running: FuturesUnordered<LocalBoxFuture<'a, Finished>>,
-    /// How many errands were given out. The nodes take turns.
+    /// The number of silence actions assigned so far. It is used to rotate them among the nodes.
     errands: usize,
     is_errand_out: bool,
 }
 
 impl<'a> Fleet<'a> {
-    /// Adds a node to the record for each URL, and for each address that a followed name has now.
+    /// Adds a node to `record` for each plain URL, and for each current address of a `dns+` URL.
     pub async fn new(
         urls: &[String],
         record: &mut Record,
@@ -124,7 +128,8 @@ impl<'a> Fleet<'a> {
         self.slots.push(Slot { server, link: Some(link), pending: BTreeSet::new(), is_from_dns, is_listed: true });
     }
 
-    /// Takes `addresses` as all that the name has now.
+    /// Applies a DNS result for `self.names[name]`: adds a node for each new address, and marks the nodes that are not
+    /// in `addresses` as unlisted.
     fn list(&mut self, name: usize, addresses: &BTreeSet<IpAddr>, record: &mut Record) -> Result<(), CtlError> {
         for &address in addresses {
             if !self.names[name].nodes.contains_key(&address) {
@@ -144,7 +149,7 @@ impl<'a> Fleet<'a> {
         self.slots[index].is_from_dns
     }
 
-    /// The nodes that have answered their last visit.
+    /// Returns clients for the nodes that answered their last request.
     pub fn answering(&self, record: &Record) -> Vec<Server> {
         let slots = self.slots.iter().zip(&record.nodes).filter(|(_, node)| node.is_answering);
         slots.map(|(slot, _)| slot.server.clone()).collect()
@@ -154,14 +159,15 @@ impl<'a> Fleet<'a> {
         !self.running.is_empty()
     }
 
-    /// Visits each node that is not being visited. The others get the alerts with their next visit.
+    /// Starts the requests of one step: posts the `due` alerts to each node, and gives `silence_action` to one node. A
+    /// node whose previous requests are still in flight gets the alerts at a later step.
     pub fn visit_all(&mut self, due: &[u32], errand: Option<Errand>, record: &Record) {
         let now = self.run.now();
         let silence = record.silence.as_ref().filter(|silence| now < silence.until);
         let mut errand = errand.and_then(|errand| Some((self.take_turn(record)?, errand)));
 
         for (index, (slot, node)) in self.slots.iter_mut().zip(&record.nodes).enumerate() {
-            // A pod leaves DNS before it stops. Once it has stopped, its address may be given to a stranger.
+            // A pod leaves DNS before it stops. Once it has stopped, its address may be reused by an unrelated pod.
             if !slot.is_listed && !node.is_answering {
                 continue;
             }
@@ -184,13 +190,14 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    /// The node that gets an errand, if none is under way.
+    /// Picks the node for the next silence action, round-robin. Returns `None` if an action is in flight, or if no node
+    /// is idle, answering and up to date with the silence.
     fn take_turn(&mut self, record: &Record) -> Option<usize> {
         let is_fit = |index: &usize| {
             let node = &record.nodes[*index];
             self.slots[*index].link.is_some() && node.is_answering && !node.lacks_silence()
         };
-        // The first node is usually the one that sends, so the last one makes the silence.
+        // The first node is usually the one that notifies, so the last one creates the silence.
         let fit: Vec<usize> = (0..self.slots.len()).rev().filter(is_fit).collect();
         if self.is_errand_out || fit.is_empty() {
             return None;
@@ -210,8 +217,8 @@ impl<'a> Fleet<'a> {
         }
     }
 
-    /// Waits for the end of a visit or a look-up, and notes in the record who has answered. Nothing is lost if the wait
-    /// is cancelled.
+    /// Waits until a visit or a DNS lookup finishes, and updates the nodes in `record`. Returns `None` for a lookup.
+    /// Cancel-safe.
     pub async fn next(&mut self, record: &mut Record) -> Result<Option<Visited>, CtlError> {
         match self.running.next().await {
             Some(Finished::Visit(visit)) => Ok(Some(self.finish(*visit, record))),
@@ -253,7 +260,8 @@ impl<'a> Fleet<'a> {
     }
 }
 
-/// The addresses of a name, or `None` if DNS fails. A headless Service has none while all its pods are gone.
+/// Resolves `host`, or returns `None` if DNS fails. An unknown name gives an empty set, because a headless Service has
+/// no addresses while all its pods are gone.
 async fn look_up(host: &str) -> Option<BTreeSet<IpAddr>> {
     match tokio::net::lookup_host((host, 0)).await {
         Ok(found) => Some(found.map(|address| address.ip().to_canonical()).collect()),

@@ -1,5 +1,5 @@
-//! What the nodes may still have of a drill when its webhook closes. They would retry its notifications, and the alert
-//! about failing notifications would then wake somebody.
+//! Cleans up the alerts that the nodes may still have when the drill's webhook closes. Otherwise the nodes would keep
+//! retrying their notifications, and an alert about failing notifications would wake somebody.
 
 use std::time::Duration;
 
@@ -11,15 +11,17 @@ use super::{
 };
 use crate::carillonctl::{error::ServerError, server::Server, terminal};
 
-/// Carillon sends a silenced "resolved" when the silence ends, unless it has given that up. 0.6.0 takes five days.
+/// The duration of the silence that mutes a drill's leftover alerts. Carillon sends a silenced "resolved" when the
+/// silence ends, unless it has dropped that notification by then, which takes five days in version 0.6.0.
 const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
-/// How long each node may take for the silence, while the user waits.
+/// The time limit per node for creating the silence of the leftover alerts. It is short because the user is waiting.
 const NODE_TIME_MAX: Duration = Duration::from_secs(3);
 
 const REMEDY: &str = "Their retries raise your alert about failing notifications, such as CarillonNothingDelivered, \
                       until you remove the drill's route or another drill accepts them.";
 
-/// Silences the run's alerts if a notification can still come, and says what is left. `servers` are tried in turn.
+/// Silences the drill's alerts if a notification can still come, and warns of what remains on the nodes. `servers` are
+/// tried in turn.
 pub async fn settle(run: &Run, record: &Record, servers: Vec<Server>) {
     if record.has_unended_alerts() {
         terminal::warn(&format!(
@@ -49,7 +51,7 @@ pub async fn settle(run: &Run, record: &Record, servers: Vec<Server>) {
 }
 
 fn may_still_notify(number: u32, alert: &Alert, record: &Record) -> bool {
-    // A post whose answer has not come may have been taken all the same.
+    // A post without a response may have been accepted all the same.
     let began = alert.firing.accepted.unwrap_or(alert.firing.at);
     let Some(end) = alert.end else { return true };
     if end.arrived.is_some() {
@@ -61,7 +63,8 @@ fn may_still_notify(number: u32, alert: &Alert, record: &Record) -> bool {
     alert.firing.arrived.is_some() || end.accepted.is_none_or(was_flushed)
 }
 
-/// The id of the silence, or the last node's error.
+/// Creates a silence for all alerts of `run` on the first of `servers` that accepts it. Returns its id, or the last
+/// error.
 async fn silence(run: &Run, servers: Vec<Server>) -> Result<String, String> {
     let body = run.silence_of_all(run.now() + SILENCE_LENGTH);
 

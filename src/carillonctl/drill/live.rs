@@ -1,4 +1,4 @@
-//! Tells on standard error what happens during a drill. A terminal also gets a line of counts that is kept current.
+//! Prints a drill's progress on standard error. A terminal also gets a status line with current counts.
 
 use std::{mem::discriminant, time::Duration};
 
@@ -10,15 +10,16 @@ use super::{
 };
 use crate::carillonctl::terminal::{self, StatusLine};
 
-/// Where all nodes send, a line for each change of the sender would drown the others.
+/// The minimum time between two messages about which node is sending. If all nodes send, a message for each change
+/// would drown the other output.
 const SENDER_LINES_APART: Duration = Duration::from_secs(5);
 
 pub struct Live {
     status: StatusLine,
     phase: Phase,
-    /// The sender that was last named, and when.
+    /// The node that was last reported as sending, and the time of that report.
     sender: Option<(Sender, Duration)>,
-    /// For each node, its number of spans and whether it answered, as last told.
+    /// For each node, its number of `spans` and its `is_answering` at the last update, to detect changes.
     nodes: Vec<(usize, bool)>,
 }
 
@@ -108,7 +109,7 @@ impl Live {
     }
 }
 
-/// It is meant to fit 80 columns. A narrower terminal cuts off its end.
+/// Returns the text of the status line. It is meant to fit 80 columns, and a narrower terminal cuts off its end.
 fn counts(record: &Record, now: Duration) -> String {
     let verdict = verdict::judge(record, now);
     let sender = match record.messages.last().map(|message| &message.sender) {

@@ -1,9 +1,14 @@
-//! `cluster drill`: posts numbered alerts to a running cluster as Prometheus does, is their webhook, and judges what
-//! arrives while somebody else breaks the nodes. It uses only API v2, so it works on Alertmanager too.
+//! `cluster drill`: a failover test of a running cluster. It posts numbered alerts as Prometheus does, acts as their
+//! webhook, and checks the notifications while the user kills nodes. It uses only API v2, so it works on Alertmanager
+//! too.
 //!
-//! `safety` says whether a node may get the alerts, and `script` what to post when. `conduct` takes these steps through
-//! the `fleet` of nodes, and puts what the nodes and the `webhook` say into the `record`. The `verdict` and the `report`
-//! are pure functions of that record. At the end, `leftovers` silences what has not arrived.
+//! `safety` checks that a node's configuration routes the alerts only to the drill, and `script` decides what to post
+//! when. `conduct` runs the main loop: it sends requests through `nodes`, and stores the responses and what the
+//! `webhook` receives in the `record`. The `verdict` and the `report` are pure functions of that record. At the end,
+//! `leftovers` silences the alerts whose notifications have not arrived.
+//!
+//! The *probe* is the first alert, which tests that notifications reach the webhook. A *visit* is the requests of one
+//! step to one node.
 
 mod conduct;
 mod fleet;
@@ -53,19 +58,24 @@ use crate::base::{
     sockets::{self, Wildcard},
 };
 
-/// The exit status of a drill that could not judge, for whatever reason. 1 says that the cluster has failed.
+/// The exit status of a drill that reached no verdict, for whatever reason. Status 1 means that the cluster failed the
+/// drill.
 pub const NO_VERDICT: u8 = 2;
 
 const DURATION_MIN: Duration = Duration::from_secs(5);
-/// Each second leaves an entry in the nodes' notification logs.
+/// The maximum `--duration`. It is limited because each second of a drill leaves an entry in the nodes' notification
+/// logs.
 const DURATION_MAX: Duration = Duration::from_hours(12);
 const MAX_DELAY_MIN: Duration = Duration::from_secs(1);
 const MAX_DELAY_MAX: Duration = Duration::from_hours(1);
-/// By default, the third of three Alertmanagers waits for half of this before it sends.
+/// The shortest `group_interval` at which a cluster of Alertmanagers can be expected to pass. By default, the third of
+/// three Alertmanagers waits for half of this time before it sends.
 const FAIR_GROUP_INTERVAL: Duration = Duration::from_mins(1);
 
+/// Runs a drill and prints its report.
+///
 /// # Errors
-/// The cluster has failed the drill, which is printed already, or the drill could not judge.
+/// The cluster failed the drill, which the report has said already, or the drill reached no verdict.
 pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     check_range("--duration", args.duration, DURATION_MIN, DURATION_MAX)?;
     check_range("--max-delay", args.max_delay, MAX_DELAY_MIN, MAX_DELAY_MAX)?;
@@ -83,7 +93,7 @@ pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Re
     let reason = drill.play(webhook::serve(listener)).await?;
 
     let servers = drill.fleet.answering(&drill.record);
-    // Dropping the rest removes the live line.
+    // Dropping the rest of the drill erases the status line.
     let record = { drill }.record;
     let now = run.now();
     leftovers::settle(&run, &record, servers).await;
@@ -105,7 +115,8 @@ fn check_range(flag: &str, value: Duration, min: Duration, max: Duration) -> Res
     Err(CtlError::Text(format!("{flag} must be between {} and {}", length(min), length(max))))
 }
 
-/// Also returns the URL at which other machines probably reach the listener.
+/// Binds the webhook's listener to `text`, the value of `--listen`. Also returns the URL at which other machines can
+/// probably reach it.
 async fn listen(text: &str) -> Result<(TcpListener, String), CtlError> {
     let wrong = |why: &dyn std::fmt::Display| CtlError::Text(format!("--listen={text}: {why}"));
     let wanted: HostPort = text.parse().map_err(|error| wrong(&format!("{error}; write it as :9099 or HOST:9099")))?;

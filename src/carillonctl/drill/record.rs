@@ -1,22 +1,24 @@
-//! What a drill has posted, received and seen. It is all that the verdict and the report know.
+//! The record of a drill: what was posted, which notifications arrived, and when each node answered. The verdict and
+//! the report are computed from it.
 //!
-//! A moment is the time since the drill's start.
+//! Points in time are `Duration`s since the drill's start.
 
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
-/// The number of the alert that tries the way to the webhook, before any other is posted.
+/// The number of the probe: the first alert, which tests that notifications reach the webhook before any other is
+/// posted.
 pub const PROBE: u32 = 0;
-/// The number of the alert that fires throughout.
+/// The number of the alert that fires for the whole drill.
 pub const STEADY: u32 = 1;
-/// The number of the alert that fires throughout under the drill's silence.
+/// The number of the alert that fires for the whole drill, but is muted by the drill's silence.
 pub const SILENCED: u32 = 2;
 
 /// The time between two posts of an unchanged alert.
 pub const RESEND: Duration = Duration::from_secs(10);
-/// How long an alert or the silence lasts unless the drill renews it. Prometheus gives its alerts as much.
+/// How long an alert or the silence lasts unless the drill renews it. Prometheus gives its alerts the same lifetime.
 pub const VALIDITY: Duration = Duration::from_mins(4);
 
-/// How reports name an alert.
+/// Returns the name that reports use for the alert with this `number`.
 pub fn alert_name(number: u32) -> String {
     match number {
         PROBE => "the probe".to_owned(),
@@ -26,7 +28,8 @@ pub fn alert_name(number: u32) -> String {
     }
 }
 
-/// How long the drill's route may keep a notification back.
+/// The delays that the drill's route is configured to add: the longest wait for a firing and for a resolved
+/// notification, and `repeat_interval`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
     pub firing: Duration,
@@ -35,10 +38,11 @@ pub struct Timers {
 }
 
 impl Timers {
-    /// What holds before any configuration was read. It allows nothing.
+    /// The timers before any configuration was read. They allow no delay and no repeat, so [`Timers::widest`] ignores
+    /// them.
     pub const NONE: Timers = Timers { firing: Duration::ZERO, end: Duration::ZERO, repeat: Duration::MAX };
 
-    /// The timers that allow whatever one of the two allows.
+    /// Combines two sets of timers into the more lenient one: the longer delays, and the shorter repeat interval.
     pub fn widest(self, other: Timers) -> Timers {
         Timers {
             firing: self.firing.max(other.firing),
@@ -54,13 +58,13 @@ pub enum State {
     Resolved,
 }
 
-/// The start or the end of an alert.
+/// The start or the end of an alert, with the times at which it was accepted and notified.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     pub at: Duration,
-    /// When a node first accepted a post of it.
+    /// When a node first accepted a post with this change. `None` if no node has.
     pub accepted: Option<Duration>,
-    /// When a notification first told of it.
+    /// When the first notification of this change reached the webhook. `None` if none has.
     pub arrived: Option<Duration>,
 }
 
@@ -94,17 +98,18 @@ impl Alert {
 pub struct Message {
     pub at: Duration,
     pub sender: Sender,
-    /// The numbers of this drill's alerts in it.
+    /// The number and state of each alert of this drill in the notification.
     pub listed: Vec<(u32, State)>,
-    /// Whether it also has alerts of another drill.
+    /// Whether the notification also has alerts that are not from this drill.
     pub lists_others: bool,
 }
 
+/// The node that sent a notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sender {
-    /// By its place in [`Record::nodes`].
+    /// A known node, by its index in [`Record::nodes`].
     Node(usize),
-    /// What the request said of its origin.
+    /// A node that could not be identified, described by its external URL and source address.
     Unknown(String),
 }
 
@@ -112,39 +117,39 @@ pub enum Sender {
 pub struct Silence {
     pub id: String,
     pub made: Duration,
-    /// The end that a node has last accepted.
+    /// The end of the silence, as last accepted by a node.
     pub until: Duration,
 }
 
-/// One URL, or one address of a name that is followed.
+/// A node of the drill. It stands for one URL, or for one address of a `dns+` URL.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
-    /// Without a password.
+    /// The node's URL, with the password masked.
     pub url: String,
     pub name: String,
     pub program: &'static str,
-    /// The addresses that it is known to have.
+    /// The node's known IP addresses, by which its notifications are recognised.
     pub addresses: Vec<IpAddr>,
     pub spans: Vec<Span>,
     pub is_answering: bool,
 }
 
-/// A time in which one process answered each request.
+/// A time span in which a node answered every request, without a restart.
 #[derive(Clone, Debug)]
 pub struct Span {
     pub from: Duration,
     pub to: Duration,
-    /// The process's start as it reports it, which tells a restart from a pause.
+    /// The start time that the node reports for its process. It distinguishes a restart from a pause.
     pub process: String,
     pub silence_gaps: Vec<Gap>,
 }
 
-/// A time in which a node said that it lacked the silence.
+/// A time span in which a node reported that it did not have the drill's silence.
 #[derive(Clone, Copy, Debug)]
 pub struct Gap {
     pub from: Duration,
     pub to: Duration,
-    /// Whether the node had the silence afterwards.
+    /// Whether the gap has ended because the node got the silence.
     pub is_closed: bool,
 }
 
@@ -176,7 +181,7 @@ impl Node {
         self.spans.len() > 1 || (!self.spans.is_empty() && !self.is_answering)
     }
 
-    /// Its host and port, after its name unless that is a random one.
+    /// Returns the node's name with its host and port, or only the host and port if the name is empty or generated.
     pub fn label(&self) -> String {
         if self.has_readable_name() { format!("{} ({})", self.name, self.place()) } else { self.place().to_owned() }
     }
@@ -201,7 +206,7 @@ pub struct Record {
     pub timers: Timers,
     pub max_delay: Duration,
     pub alerts: BTreeMap<u32, Alert>,
-    /// In the order of their arrival.
+    /// The notifications that reached the webhook, in order of arrival.
     pub messages: Vec<Message>,
     pub silence: Option<Silence>,
     pub nodes: Vec<Node>,
@@ -212,7 +217,7 @@ impl Record {
         Record { timers, max_delay, alerts: BTreeMap::new(), messages: Vec::new(), silence: None, nodes: Vec::new() }
     }
 
-    /// How long a notification may take, from the moment at which a node has accepted the change.
+    /// Returns how long a notification of `state` may take, counted from when a node accepted the post.
     pub fn allowed(&self, state: State) -> Duration {
         match state {
             State::Firing => self.timers.firing + self.max_delay,

@@ -1,6 +1,6 @@
-//! The result of a drill, as `-o json` prints it and as `show` writes it out. Pure.
+//! Builds the result of a drill, which `-o json` prints and `show` formats as text. Does no I/O.
 //!
-//! Times are in seconds, and moments count from the drill's start.
+//! All times are in seconds, and points in time count from the drill's start.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub struct Report {
     pub started_at: String,
     pub seconds: f64,
     pub verdict: Outcome,
-    /// Why the verdict is unknown.
+    /// Why the verdict is `Unknown`. `None` for the other verdicts.
     pub reason: Option<String>,
     pub total: Counts,
     pub firing: Notifications,
@@ -69,7 +69,7 @@ pub struct Node {
     pub name: String,
     pub program: &'static str,
     pub answered: Vec<Span>,
-    /// Whether it answered until the end.
+    /// Whether the node still answered at the end of the drill.
     pub is_answering: bool,
     pub sent_at: Vec<f64>,
 }
@@ -79,7 +79,7 @@ pub struct Node {
 pub struct Span {
     pub from: f64,
     pub to: f64,
-    /// Whether another process answered than in the span before.
+    /// Whether the node has restarted since the previous span.
     pub is_restart: bool,
 }
 
@@ -93,13 +93,13 @@ pub struct Fault {
 }
 
 impl Report {
-    /// `reason` says why nothing can be judged.
+    /// Evaluates `record` at the time `now`. A `reason` makes the verdict `Unknown`, and says why.
     pub fn new(run: &Run, record: &Record, now: Duration, reason: Option<String>, fails_on_duplicate: bool) -> Self {
         let verdict = verdict::judge(record, now);
         let fails = |fault: &verdict::Fault| fault.harm != Harm::Duplicate || fails_on_duplicate;
         let has_failed = verdict.faults.iter().any(fails);
 
-        // A cluster that stays down owes nothing, and has not passed either.
+        // A cluster that stays down misses no deadline, since it accepts no posts, but it has not passed either.
         let is_unfinished = !has_failed && record.has_unended_alerts();
         let reason = reason.or_else(|| is_unfinished.then(|| "no node has accepted the last posts".to_owned()));
         let outcome = match reason {
@@ -188,7 +188,7 @@ impl Node {
     }
 }
 
-/// To a thousandth.
+/// Converts `duration` to seconds, rounded to milliseconds.
 fn seconds(duration: Duration) -> f64 {
     (duration.as_secs_f64() * 1000.0).round() / 1000.0
 }

@@ -1,4 +1,4 @@
-//! One run's identity and clock, and the alerts and the silence that it posts.
+//! The id and the clock of one drill, and the JSON of the alerts and silences that it posts.
 
 use std::time::Duration;
 
@@ -17,16 +17,16 @@ use crate::{
 };
 
 pub const ALERT_NAME: &str = crate::alert::own::DRILL_ALERT;
-/// The label with the run's id.
+/// The name of the label that holds the drill's id.
 pub const RUN_LABEL: &str = "drill";
 pub const NUMBER_LABEL: &str = "number";
 
-/// The silence starts this much in the past, so that a node whose clock is behind does not keep it pending.
+/// How far in the past a silence starts, so that a node whose clock is behind does not treat it as pending.
 const SILENCE_LEAD: TimeDelta = TimeDelta::minutes(1);
 
 pub struct Run {
     pub id: String,
-    /// The highest number of its alerts.
+    /// The highest number that an alert of this drill can have.
     pub last_number: u32,
     clock: Clock,
     began: Instant,
@@ -51,7 +51,7 @@ impl Run {
         Labels::from_pairs([("alertname", ALERT_NAME), (RUN_LABEL, &self.id), (NUMBER_LABEL, &number.to_string())])
     }
 
-    /// The alert as Prometheus would post it at `now`.
+    /// Returns the JSON of `alert` as Prometheus would post it at `now`.
     pub fn alert(&self, number: u32, alert: &Alert, now: Duration) -> Value {
         let ends = alert.end.map_or(now + VALIDITY, |end| end.at);
 
@@ -64,12 +64,12 @@ impl Run {
         })
     }
 
-    /// A new silence of the silenced alert.
+    /// Returns the JSON of a silence that mutes only the alert with the number `SILENCED`.
     pub fn silence(&self, until: Duration) -> Value {
         self.silence_of(&self.labels(SILENCED), until, "It mutes one test alert, and the drill ends it.")
     }
 
-    /// A new silence of all alerts of this run.
+    /// Returns the JSON of a silence that mutes all alerts of this drill.
     pub fn silence_of_all(&self, until: Duration) -> Value {
         let labels = Labels::from_pairs([("alertname", ALERT_NAME), (RUN_LABEL, &self.id)]);
         self.silence_of(&labels, until, "It stops the retries to a drill that has ended. Let it run out.")

@@ -1,5 +1,5 @@
-//! Whether a configuration keeps the drill's alerts away from people and from other alerts, and what its timers are.
-//! Pure.
+//! Checks that a configuration lets the drill's alerts neither notify people nor inhibit other alerts, and reads the
+//! timers of the drill's route. Does no I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,10 +20,11 @@ use crate::{
 };
 
 const RECEIVER: &str = "drill";
-/// This alert of kube-prometheus only inhibits others, which it also does while it is inhibited.
+/// The name of a kube-prometheus alert that exists only to inhibit others. Inhibiting it is harmless, because an
+/// inhibited alert still inhibits.
 const INFO_INHIBITOR: &str = "InfoInhibitor";
 
-/// Why no alert may be posted to a node. Each text follows the node's name.
+/// Why it is not safe to post the drill's alerts to a node. Each message is printed after the node's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("the configuration cannot be read, so it is not known whom the drill's alerts would reach: {0}")]
@@ -45,7 +46,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// What to change in the configuration. `webhook` is the URL at which the drill listens.
+    /// Returns advice on what to change in the configuration. `webhook` is the URL at which the drill listens.
     pub fn advice(&self, webhook: &str) -> Option<String> {
         match self {
             Refusal::Unreadable(_) => None,
@@ -70,7 +71,8 @@ receivers:
     }
 }
 
-/// Checks each alert that the run may post, since a matcher can tell them apart by their numbers.
+/// Checks that `config` is safe for the drill, and returns the timers of the drill's route. Every alert that `run` may
+/// post is checked, since a matcher could tell them apart by their numbers.
 pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     let alerts: Vec<Labels> = (0..=run.last_number).map(|number| run.labels(number)).collect();
     let router = Router::new(&config.route);
@@ -99,12 +101,13 @@ pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     timers.ok_or_else(|| Refusal::Receivers("no receiver".to_owned()))
 }
 
-/// The Prometheus operator puts `NAMESPACE/OBJECT/` before a receiver's name.
+/// Whether `receiver` is the drill's receiver. The Prometheus operator may have put `NAMESPACE/OBJECT/` before its
+/// name.
 fn is_ours(receiver: &str) -> bool {
     receiver.rsplit('/').next() == Some(RECEIVER)
 }
 
-/// Leaves out the routes to receivers without integrations, unless the alert has no others.
+/// Removes from an alert's `matched` routes those whose receiver has no integration, unless no route would remain.
 fn notifying<'r>(config: &Config, mut way: Vec<&'r Route>) -> Vec<&'r Route> {
     let notifies = |route: &&Route| config.receiver(&route.receiver).is_none_or(|it| !it.integrations.is_empty());
     if way.iter().any(notifies) {
@@ -124,7 +127,8 @@ fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
     Err(Refusal::Receivers(format!("the {noun} {}", names.join(", "))))
 }
 
-/// A hidden value does not matter after a route that takes all of the drill's alerts and is the end of their way.
+/// Fails if a matcher with a hidden `$(NAME)` value could change how the drill's alerts are routed. Routes after a
+/// top-level route that takes all these alerts without `continue` are not checked.
 fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal> {
     let is_final = |child: &Arc<Route>| !child.continue_ && reached.iter().all(|route| route.id == child.id);
     let count = root.routes.iter().position(is_final).map_or(root.routes.len(), |last| last + 1);
@@ -136,8 +140,8 @@ fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal
     }
 }
 
-/// A server shows `$(NAME)` in place of a value from its environment. Such a matcher may match the drill's alerts,
-/// unless it asks for a label that they lack.
+/// Whether `matcher` may or may not match the drill's alerts, because the server shows its value as `$(NAME)`. An
+/// equality matcher on a label that the alerts lack is taken not to match.
 fn is_undecided(matcher: &Matcher) -> bool {
     let is_about_our_label = ["alertname", RUN_LABEL, NUMBER_LABEL].contains(&matcher.name());
     matcher.value().contains("$(") && (is_about_our_label || matcher.op() != MatchOp::Equal)

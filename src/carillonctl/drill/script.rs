@@ -1,5 +1,5 @@
-//! Decides which alerts begin, end and are posted at each step, what the silence needs, and when the drill is over.
-//! Pure.
+//! The schedule of a drill. It decides which alerts begin, end and are posted at each step, when the silence is
+//! created, renewed and expired, and when the drill is over. Does no I/O.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -7,23 +7,23 @@ use super::record::{Alert, Change, Node, PROBE, RESEND, Record, SILENCED, STEADY
 
 /// The time between two steps. Each step begins one alert.
 pub const STEP: Duration = Duration::from_secs(1);
-/// The silence is renewed when it has less than this left.
+/// The remaining time of the drill's silence below which it is renewed.
 const RENEW_BELOW: Duration = Duration::from_mins(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Only the probe fires.
+    /// Only the first alert, the probe, fires. The drill waits for its notification.
     Probing,
     Posting {
         until: Duration,
     },
-    /// No alert begins any more. Each ends when it has arrived or is given up.
+    /// No new alerts begin. Each remaining alert ends once its notification has arrived or is overdue.
     Ending,
-    /// All alerts were ended at once, before their time.
+    /// The drill was interrupted or aborted, and ends all alerts at once.
     Stopped,
 }
 
-/// What one node has to do for the silence.
+/// A request that one node gets to create, renew or expire the drill's silence. The string is the silence's id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Errand {
     Make,
@@ -31,7 +31,7 @@ pub enum Errand {
     Expire(String),
 }
 
-/// The highest number that a drill of this duration gives an alert.
+/// Returns the highest alert number that a drill of this `duration` uses.
 pub fn last_number(duration: Duration) -> u32 {
     u32::try_from(duration.as_secs()).unwrap_or(u32::MAX).saturating_add(SILENCED)
 }
@@ -41,7 +41,7 @@ pub struct Script {
     duration: Duration,
     phase: Phase,
     next_number: u32,
-    /// The alerts that are still posted, and when each is due.
+    /// The time of the next post of each alert that is still being posted, by number.
     next_posts: BTreeMap<u32, Duration>,
 }
 
@@ -54,12 +54,12 @@ impl Script {
         self.phase
     }
 
-    /// The next step ends all alerts.
+    /// Stops the drill early. The next step ends all alerts.
     pub fn stop(&mut self) {
         self.phase = Phase::Stopped;
     }
 
-    /// Begins and ends alerts in the record. Returns the numbers of those to post now.
+    /// Begins and ends alerts in `record`. Returns the numbers of the alerts to post now.
     pub fn step(&mut self, record: &mut Record, now: Duration) -> Vec<u32> {
         self.change_phase(record, now);
         self.begin_alerts(record, now);
@@ -86,7 +86,7 @@ impl Script {
                     self.begin(SILENCED, record, now);
                 }
 
-                // The routes were checked up to this number only.
+                // The routes were checked only for alerts up to this number.
                 if self.next_number <= last_number(self.duration) {
                     self.begin(self.next_number, record, now);
                     self.next_number += 1;
@@ -96,7 +96,7 @@ impl Script {
         }
     }
 
-    /// Does nothing if the alert has begun before.
+    /// Begins the alert with this `number`, unless it has begun before.
     fn begin(&mut self, number: u32, record: &mut Record, now: Duration) {
         record.alerts.entry(number).or_insert_with(|| {
             self.next_posts.insert(number, now);
@@ -118,7 +118,7 @@ impl Script {
     }
 
     fn has_served(&self, number: u32, firing: Change, record: &Record, now: Duration) -> bool {
-        // The alert outlasts its deadline, so that a late notification can be told from a lost one.
+        // The alert keeps firing past its deadline, so that a late notification can be told from a lost one.
         let patience = record.allowed(State::Firing) + record.max_delay + STEP;
         let is_given_up = firing.accepted.is_some_and(|accepted| now >= accepted + patience);
 
@@ -137,7 +137,7 @@ impl Script {
     }
 
     fn take_due(&mut self, record: &Record, now: Duration) -> Vec<u32> {
-        // An end is posted again for as long as a node that has missed it can have the alert as firing.
+        // A resolved alert is posted again for as long as a node that missed the post could still have it as firing.
         let is_past = |number: &u32| {
             let end = record.alerts.get(number).and_then(|alert| alert.end);
             end.is_some_and(|end| now > end.at + VALIDITY)
@@ -166,7 +166,8 @@ impl Script {
         (now + RENEW_BELOW > silence.until).then(|| Errand::Renew(silence.id.clone()))
     }
 
-    /// When nothing can be learned by listening any longer. `None` while an alert has not ended.
+    /// Returns the time at which the drill can stop waiting for notifications, or `None` while an alert is still
+    /// firing.
     pub fn over_at(&self, record: &Record) -> Option<Duration> {
         let is_stopped = match self.phase {
             Phase::Probing | Phase::Posting { .. } => return None,
@@ -180,7 +181,7 @@ impl Script {
             let is_expected = alert.firing.arrived.is_some() || !(is_stopped || number == SILENCED);
             let deadline = end.accepted.unwrap_or(end.at) + record.allowed(State::Resolved);
 
-            // Two steps are left in any case, to post the end and then to expire the silence.
+            // At least two more steps are needed, to post the end and then to expire the silence.
             let settled = end.arrived.unwrap_or(if is_expected { deadline } else { end.at });
             last = last.max(settled).max(end.at + 2 * STEP);
         }
@@ -190,12 +191,13 @@ impl Script {
     }
 }
 
-/// How long an alert goes on firing after its notification. The ends fall at different times between two flushes.
+/// Returns how long an alert keeps firing after its notification. The time varies with `number`, so that alerts end at
+/// different points between two flushes.
 fn life(number: u32, record: &Record) -> Duration {
     record.timers.end / 8 * (1 + 2 * (number % 6))
 }
 
-/// Whether each node that answers has shown the silence, or has had its time to get it.
+/// Whether the drill's silence has reached every node that answers, or has had `--max-delay` to do so.
 fn has_silence_spread(record: &Record, now: Duration) -> bool {
     let Some(silence) = record.silence.as_ref().filter(|silence| now < silence.until) else { return false };
 

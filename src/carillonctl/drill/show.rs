@@ -1,4 +1,4 @@
-//! Writes a report out for people: a timeline, what happened to the nodes, the first faults, a table and the verdict.
+//! Prints a drill's report as text: a timeline, the nodes' outages, the worst faults, a table and the verdict.
 
 use std::{collections::BTreeSet, io, io::Write, time::Duration};
 
@@ -15,17 +15,17 @@ use crate::{
     go::text::format_prometheus_duration,
 };
 
-/// The width of the timeline.
+/// The width of the timeline, in characters.
 const COLUMNS: usize = 50;
-/// Faults that are listed without `-o extended`.
+/// The maximum number of faults that are listed without `-o extended`.
 const FAULTS_MAX: usize = 10;
 
-/// A moment of the drill, such as `2:05`.
+/// Formats a time since the drill's start as minutes and seconds, such as `2:05`.
 pub fn clock(at: Duration) -> String {
     format!("{}:{:02}", at.as_secs() / 60, at.as_secs() % 60)
 }
 
-/// A duration in whole seconds, such as `1m30s`.
+/// Formats `duration` rounded to whole seconds, such as `1m30s`.
 pub fn length(duration: Duration) -> String {
     format_prometheus_duration(Duration::from_secs((duration + Duration::from_millis(500)).as_secs()))
 }
@@ -132,7 +132,7 @@ fn faults(faults: &[Fault], lists_all: bool, out: &mut dyn Write) -> io::Result<
         return Ok(());
     }
 
-    // A cut list must not hide a lost notification behind duplicates.
+    // A truncated list must not hide a lost notification behind duplicates.
     let mut listed: Vec<&Fault> = faults.iter().collect();
     if !lists_all {
         listed.sort_by_key(|fault| fault.kind);

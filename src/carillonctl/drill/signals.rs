@@ -6,9 +6,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
-    /// By Ctrl-C, or by a supervisor.
+    /// SIGINT, SIGQUIT or SIGTERM, as from Ctrl-C or a supervisor.
     Asked,
-    /// The terminal is gone. Both the shell and the kernel may say so.
+    /// SIGHUP: the terminal was closed. It may come twice, from both the shell and the kernel.
     HungUp,
 }
 
@@ -16,7 +16,7 @@ pub struct StopSignals {
     interrupt: Signal,
     quit: Signal,
     terminate: Signal,
-    /// `None` under `nohup`.
+    /// The listener for SIGHUP. `None` if that signal is ignored, as under `nohup`.
     hang_up: Option<Signal>,
 }
 
@@ -40,7 +40,8 @@ impl StopSignals {
     }
 }
 
-/// Only Linux tells this without an unsafe call. SIGHUP is the lowest bit of its mask.
+/// Whether this process ignores SIGHUP, which is the lowest bit of the `SigIgn` mask. Only Linux reveals this without
+/// an unsafe call, so the result is `false` elsewhere.
 fn ignores_hang_up() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

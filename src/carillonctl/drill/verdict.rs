@@ -1,4 +1,4 @@
-//! Holds what was received against what was posted. Pure.
+//! Compares the notifications that a drill received with the alerts that it posted, and lists the faults. Does no I/O.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -6,10 +6,11 @@ use serde::Serialize;
 
 use super::record::{Alert, Change, Message, RESEND, Record, SILENCED, Sender, State};
 
-/// A repeat is due at a flush, so it can follow a delayed notification this much sooner than `repeat_interval`.
+/// How much sooner than `repeat_interval` a repeat may arrive without counting as a duplicate. A repeat is timed by
+/// flushes, so it comes early relative to a notification that was delayed.
 const EARLY_REPEAT: Duration = Duration::from_secs(6);
 
-/// In the order of harm.
+/// The kind of a fault, ordered from the most to the least harmful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Harm {
@@ -40,22 +41,23 @@ impl From<State> for Subject {
 pub struct Fault {
     pub harm: Harm,
     pub subject: Subject,
-    /// When a lost or late thing was due, or when a false or duplicate message came.
+    /// When a lost or late notification was due, when a false or duplicate one arrived, or when a node began to lack
+    /// the silence.
     pub at: Duration,
-    /// `None` if a node lacked the silence.
+    /// The number of the affected alert. `None` if the fault is that a node lacked the silence.
     pub number: Option<u32>,
-    /// Who sent the message, or lacked the silence.
+    /// The node that sent the notification, or that lacked the silence. `None` for a lost or late notification.
     pub node: Option<Sender>,
 }
 
 #[derive(Debug, Default)]
 pub struct Verdict {
-    /// In the order of time.
+    /// All faults, sorted by time.
     pub faults: Vec<Fault>,
-    /// The time from an accepted post to its notification, for each firing that arrived.
+    /// The time from the accepted post to the notification, for each firing notification that arrived.
     pub firing_delays: Vec<Duration>,
     pub end_delays: Vec<Duration>,
-    /// The starts and ends of alerts whose first post no node accepted.
+    /// The number of starts and ends of alerts whose first post no node accepted.
     pub not_accepted: usize,
 }
 
@@ -65,7 +67,7 @@ impl Verdict {
     }
 }
 
-/// What has not arrived is lost if its deadline is before `now`, and is left out otherwise.
+/// Finds the faults in `record`. A missing notification counts as lost only if its deadline is before `now`.
 pub fn judge(record: &Record, now: Duration) -> Verdict {
     let mut judge = Judge { record, now, told: HashMap::new(), verdict: Verdict::default() };
 
@@ -85,7 +87,7 @@ pub fn judge(record: &Record, now: Duration) -> Verdict {
 struct Judge<'a> {
     record: &'a Record,
     now: Duration,
-    /// What the last message said of each alert, and when.
+    /// For each alert, its state in the last notification that listed it, and the time of that notification.
     told: HashMap<u32, (State, Duration)>,
     verdict: Verdict,
 }
@@ -118,7 +120,8 @@ impl Judge<'_> {
         self.told.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
     }
 
-    /// What is false about a message that lists the alert in this state.
+    /// Checks a notification that arrived at `at` and lists the alert `number` in `state`. Returns what it is wrong
+    /// about, or `None` if it is correct.
     fn untruth(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
         let Some(alert) = self.record.alerts.get(&number) else { return Some(state.into()) };
 
@@ -129,13 +132,14 @@ impl Judge<'_> {
 
         let is_false = match state {
             State::Resolved => alert.end.is_none_or(|end| at < end.at),
-            // Until the receiver has heard of the end, a firing may just have been on its way.
+            // Until the "resolved" has arrived, a firing notification may just have been in flight.
             State::Firing => alert.end.and_then(|end| end.arrived).is_some_and(|heard| heard < at),
         };
         is_false.then_some(state.into())
     }
 
-    /// Whether the message has news, or is the repeat that the route asks for.
+    /// Whether `message` is not a duplicate: it changes an alert's state, has alerts from outside this drill, or is a
+    /// repeat after `repeat_interval`.
     fn is_needed(&self, message: &Message) -> bool {
         if message.lists_others {
             return true;
@@ -175,7 +179,8 @@ impl Judge<'_> {
         }
     }
 
-    /// The change is lost if it has not arrived, and was owed beyond its deadline.
+    /// Records the delay of `change`, and a fault if its notification is late or lost. A missing notification is lost
+    /// only if `expected_until` is after the deadline.
     fn change(&mut self, number: u32, state: State, change: Change, owed_until: Option<Duration>) {
         let Some(accepted) = change.accepted else { return };
         let deadline = accepted + self.record.allowed(state);

@@ -1,5 +1,5 @@
-//! The requests of one step to one node. The node's configuration is read first, so that no alert follows a restart or
-//! a reload unchecked.
+//! A visit: the requests of one step of a drill to one node. The node's configuration is checked first each time, so
+//! that no alert is posted to a node that a restart or a reload has made unsafe.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -25,24 +25,26 @@ use crate::{
 
 pub const ALERTMANAGER: &str = "Alertmanager";
 
-/// The limit of a visit unless `--timeout` is given. It is that of Prometheus's posts.
+/// The time limit for one step's requests to one node, unless `--timeout` is given. It equals Prometheus's timeout for
+/// posting alerts.
 const TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The way to one node.
+/// The drill's client for one node. It caches the check of the node's configuration.
 pub struct Link {
-    /// The node's place in the record.
+    /// The node's index in `Record::nodes`.
     pub index: usize,
     server: Server,
-    /// The configuration that was last read, and what the check said of it.
+    /// The configuration that was last read from the node, and the result of its safety check.
     checked: Option<(StatusConfig, Result<Timers, Refusal>)>,
     has_our_alerts: bool,
 }
 
+/// What one step sends to one node.
 #[derive(Default)]
 pub struct Order {
-    /// The number and state of each alert, and its JSON.
+    /// The alerts to post: the number, the state and the JSON of each.
     pub alerts: Vec<(u32, State, Value)>,
-    /// The id of the silence to look for.
+    /// The id of the drill's silence, if the node is to be asked whether it has that silence.
     pub silence: Option<String>,
     pub errand: Option<Errand>,
 }
@@ -57,13 +59,13 @@ pub struct Visit {
 pub struct Answer {
     pub identity: Identity,
     pub check: Result<Timers, Refusal>,
-    /// `None` if nothing was posted.
+    /// The result of posting the alerts. `None` if nothing was posted.
     pub post: Option<Result<Accepted, ServerError>>,
-    /// `None` if the node was not asked, or did not say.
+    /// Whether the node has the drill's silence. `None` if it was not asked, or the request failed.
     pub has_silence: Option<bool>,
-    /// An alert that something else than the drill's silence has muted.
+    /// The number of an alert that the node has muted by an inhibition, or by a silence other than the drill's.
     pub muted: Option<u32>,
-    /// The silence as the errand has left it.
+    /// The drill's silence after it was created, renewed or expired. `None` if the node had no such action to perform.
     pub errand: Option<Result<Silence, ServerError>>,
 }
 
@@ -72,14 +74,14 @@ pub struct Accepted {
     pub alerts: Vec<(u32, State)>,
 }
 
-/// What a node's status says of it.
+/// The identity of a node and its cluster members, taken from its status.
 pub struct Identity {
     pub name: String,
     pub program: &'static str,
     pub process: String,
-    /// The address that it advertises to its peers.
+    /// The IP address that the node advertises to its peers.
     pub address: Option<IpAddr>,
-    /// The name and the address of each member of its cluster.
+    /// The name and the address of each member of the node's cluster.
     pub peers: Vec<(String, String)>,
 }
 
@@ -119,7 +121,8 @@ impl Link {
         let identity = Identity::of(&status);
         let check = self.check(status.config, run, context);
 
-        // An end notifies nobody who was not told of the firing, and it keeps a firing from reaching anybody.
+        // Even an unsafe node gets the ends. An end notifies nobody who was not notified of the firing, and it keeps a
+        // pending firing from being sent.
         let may_post = |state: State| check.is_ok() || (state == State::Resolved && self.has_our_alerts);
         let alerts: Vec<_> = order.alerts.into_iter().filter(|(_, state, _)| may_post(*state)).collect();
         let post = if alerts.is_empty() { None } else { Some(self.post(alerts, run).await) };
@@ -154,7 +157,7 @@ impl Link {
         let (alerts, body): (Vec<_>, Vec<_>) =
             alerts.into_iter().map(|(number, state, json)| ((number, state), json)).unzip();
 
-        // A post whose answer is lost may have been taken all the same.
+        // A post whose response is lost may have been accepted all the same.
         self.has_our_alerts = true;
         self.server.post_alerts(&Value::Array(body)).await?;
         Ok(Accepted { at: run.now(), alerts })
@@ -184,7 +187,8 @@ impl Link {
         match errand {
             Errand::Make => {}
             Errand::Renew(id) => {
-                // The node has moved the start, and a silence with another start would be a new one.
+                // The node has moved `startsAt` to the time of creation, and posting another start would create a new
+                // silence.
                 let starts_at = self.server.silence(&id).await?.value.starts_at.0;
                 body["startsAt"] = format_api_time(starts_at.to_utc()).into();
                 body["id"] = id.into();

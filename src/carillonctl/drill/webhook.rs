@@ -16,15 +16,15 @@ use super::{
 };
 
 const BODY_BYTES_MAX: usize = 16 << 20;
-/// Requests that may wait for the drill to read them.
+/// The maximum number of received requests that wait for the drill's main loop.
 const QUEUE_MAX: usize = 256;
-/// The pause after a connection could not be accepted, as when no descriptor is left.
+/// The pause after `accept` has failed, as when no file descriptor is left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// One POST that was read to its end.
+/// A POST request that the webhook has received completely.
 pub struct Delivery {
     pub from: IpAddr,
-    /// `None` if the body is not a webhook's message.
+    /// The parsed body. `None` if the body is not a webhook notification.
     pub notification: Option<Notification>,
 }
 
@@ -44,7 +44,8 @@ struct Listed {
 }
 
 impl Notification {
-    /// `None` if it has no alert of the run with this id.
+    /// Converts the notification to an entry for the drill's record. Returns `None` if it has no alert of the drill
+    /// with this `id`.
     pub fn message(&self, id: &str, from: IpAddr, nodes: &[Node], at: Duration) -> Option<Message> {
         let read = |alert: &Listed| {
             if alert.labels.get(RUN_LABEL)? != id {
@@ -63,8 +64,8 @@ impl Notification {
     }
 }
 
-/// A notification does not name its node. It comes from an address, and has the node's `--web.external-url`, which
-/// all nodes may share.
+/// Guesses which of `nodes` sent a notification, since the notification does not name its node. The evidence is the
+/// source address `from`, and `external_url`, the node's `--web.external-url`, which all nodes may share.
 pub fn sender(nodes: &[Node], from: IpAddr, external_url: &str) -> Sender {
     let external = Url::parse(external_url).ok();
     let host = external.as_ref().and_then(Url::host_str);
@@ -90,7 +91,7 @@ pub fn sender(nodes: &[Node], from: IpAddr, external_url: &str) -> Sender {
     index.map_or_else(|| Sender::Unknown(format!("{external_url} at {from}")), Sender::Node)
 }
 
-/// Serves until the runtime ends.
+/// Serves the webhook on `listener` until the runtime ends. Returns the channel on which the requests arrive.
 pub fn serve(listener: TcpListener) -> mpsc::Receiver<Delivery> {
     let (deliveries, received) = mpsc::channel(QUEUE_MAX);
 
@@ -110,7 +111,8 @@ pub fn serve(listener: TcpListener) -> mpsc::Receiver<Delivery> {
     received
 }
 
-/// Takes the notifications of earlier drills too, so that the nodes stop retrying them.
+/// Handles one request to the webhook. Notifications of earlier drills are accepted too, so that the nodes stop
+/// retrying them.
 async fn answer(
     request: Request<Incoming>,
     from: IpAddr,
@@ -127,7 +129,7 @@ async fn answer(
     };
 
     let notification = serde_json::from_slice(&body.to_bytes()).ok();
-    // Nobody reads them once the drill is over.
+    // Sending fails only once the drill is over, when nobody reads the channel any more.
     let _ = deliveries.send(Delivery { from, notification }).await;
     Ok(response)
 }

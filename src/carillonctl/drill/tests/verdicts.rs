@@ -1,4 +1,5 @@
-//! The script plays against a perfect cluster, whose messages are then disturbed in known ways.
+//! Runs the drill's script against a model of a perfect cluster, disturbs the notifications in known ways, and checks
+//! the verdict.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -41,8 +42,8 @@ fn found(record: &Record, now: Duration) -> Vec<Found> {
     found
 }
 
-/// Plays a whole drill. `relay` returns the delay of each copy of a message that the cluster sends. `accepts` says
-/// whether the cluster is up. Returns the record and the drill's end.
+/// Runs a whole drill. `relay` returns the delay of each copy of a notification that the cluster sends. `accepts` says
+/// whether the cluster is up at a given time. Returns the record and the time of the drill's end.
 fn play(
     relay: impl Fn(u32, State) -> Vec<Duration>,
     accepts: impl Fn(Duration) -> bool,
@@ -171,7 +172,8 @@ fn alerts_that_an_interruption_cuts_short_are_not_lost() {
     assert!(end <= seconds(101), "{end:?}");
 }
 
-/// Alerts that fire from the start, under a silence that lasts until second 200.
+/// Returns a record in which the alerts with these `numbers` fire from the start, and the silence lasts until second
+/// 200.
 fn firing(numbers: &[u32]) -> Record {
     let mut record = record();
     for &number in numbers {
