@@ -1,4 +1,4 @@
-//! The commands about what has happened: `why`, `report` and `replay`.
+//! The commands about past alerts and notifications: `why`, `report` and `replay`.
 
 mod near_matches;
 mod period;

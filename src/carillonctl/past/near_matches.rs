@@ -1,4 +1,4 @@
-//! Suggests matchers for a `why` that has found no alert. Pure.
+//! Suggests similar matchers when `why` has found no alert. Does no I/O.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +12,18 @@ use crate::{
 
 const SUGGESTED_MAX: usize = 5;
 
-/// How a suggestion differs from what was typed. The likeliest comes first.
+/// How a suggested matcher differs from the typed one, ordered from the smallest change to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
-    /// The value is only a part, or has another case.
+    /// The typed value is only a part of the label's value, or differs in case.
     Completed,
     OtherLabel,
     Respelt,
     LeftOut,
 }
 
-/// Each suggestion matches one of the `known` alerts.
+/// Returns a hint with variants of `matchers` that each match one of the `known` alerts, or general advice if there is
+/// none.
 pub fn hint(matchers: &[Matcher], known: &[Labels]) -> String {
     let found: BTreeSet<(Change, String)> = known.iter().filter_map(|alert| suggestion(matchers, alert)).collect();
     let Some((least, _)) = found.first() else {
@@ -38,7 +39,8 @@ pub fn hint(matchers: &[Matcher], known: &[Labels]) -> String {
     hint
 }
 
-/// The matchers, changed so that they match the alert, with the largest change. One of several may be left out.
+/// Changes `matchers` so that they match `alert`, and returns the largest change with the new text. One of several
+/// matchers may be left out. Returns `None` if that is not enough, or if nothing needs to change.
 fn suggestion(matchers: &[Matcher], alert: &Labels) -> Option<(Change, String)> {
     let mut texts = Vec::new();
     let mut largest = None;

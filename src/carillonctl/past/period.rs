@@ -1,4 +1,4 @@
-//! The flags that choose a period of the past, and how its times are shown.
+//! The flags that choose a time range in the past, and the time zone in which it is shown.
 
 use crate::{
     base::{
@@ -40,12 +40,12 @@ impl PeriodArgs {
     }
 }
 
-/// The name of the given time zone, or else of this machine's.
+/// Returns the `given` time zone name, or else the name of this machine's time zone.
 pub fn zone(given: Option<&String>) -> String {
     given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
 }
 
-/// Reads the value of a flag that is a time, or a duration before `now`.
+/// Parses `text`, the value of `flag`, as a time or as a duration before `now`.
 pub fn moment(flag: &str, text: &str, now: Time) -> Result<Time, CtlError> {
     let ago = parse_prometheus_duration(text).ok().and_then(|ago| now.checked_sub_signed(delta(ago)));
     let wrong = || {

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// Rows of the second table, without `-o extended`.
+/// The maximum number of rows in the second table and in each list, unless `-o extended` is given.
 const SUBJECTS_MAX: usize = 20;
 
 #[derive(Debug, clap::Args)]
@@ -36,8 +36,10 @@ pub struct ReportArgs {
     matchers: Vec<String>,
 }
 
+/// Fetches the report from the server and prints it.
+///
 /// # Errors
-/// A flag is wrong, or the server has no report.
+/// A flag is invalid, or the server does not return a report.
 pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let period = &args.period;
     let terms = args.period.terms()?;
@@ -56,7 +58,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
 
     for (flag, text) in [("since", &period.since), ("until", &period.until)] {
         let Some(text) = text else { continue };
-        // The text is only checked here. The server reads it by its own clock.
+        // The text is only validated here. The server interprets it by its own clock.
         moment(flag, text, now)?;
         query.push((flag, text.clone()));
     }
@@ -67,7 +69,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
     print(&report, period, context.globals.output, out)
 }
 
-/// The parameters that say what is counted, and how.
+/// Returns the query parameters that select the alerts and receivers of the report, and say how they are counted.
 fn selection(args: &ReportArgs, terms: &Terms, context: &Context) -> Result<Vec<Pair>, CtlError> {
     let period = &args.period;
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;

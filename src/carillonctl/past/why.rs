@@ -1,4 +1,4 @@
-//! `why`: prints the Why page of an alert.
+//! `why`: explains whether and why an alert was notified, with the content of the web UI's Why page.
 
 use std::{
     cmp::Reverse,
@@ -29,12 +29,12 @@ use crate::{
     go::text::{format_api_time, quote},
 };
 
-/// More alerts are only listed.
+/// The maximum number of matching alerts that are explained. If more match, they are only listed.
 const EXPLAINED_MAX: usize = 3;
 const LISTED_MAX: usize = 20;
-/// Labels in a line of that list.
+/// The maximum number of labels shown for each alert in a list of matching alerts.
 const LABELS_MAX: usize = 4;
-/// Without `-o extended`.
+/// The maximum number of events shown for an alert, unless `-o extended` is given.
 const EVENTS_MAX: usize = 10;
 
 #[derive(Debug, clap::Args)]
@@ -75,8 +75,10 @@ struct Event {
     detail: String,
 }
 
+/// Finds the alerts that the arguments select, and prints the server's explanation for each.
+///
 /// # Errors
-/// No alert or too many match, or the server cannot explain them.
+/// No alert or too many alerts match, or the server cannot explain them.
 pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let server = context.server().await?;
     let zone = zone(args.zone.as_ref());
@@ -119,8 +121,8 @@ fn is_fingerprint(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Scripts get each alert with all labels. People get an overview on standard error, with the verdicts that come in
-/// time.
+/// Lists `alerts` when too many match to explain each. Standard error gets an overview, with the verdicts that the
+/// server returns in time. Unless standard output is a terminal, it gets the fingerprints with all labels, for scripts.
 async fn list(
     server: &Server,
     query: &[Pair],
@@ -158,7 +160,8 @@ async fn list(
     Ok(())
 }
 
-/// `alertname`, and the few labels that tell most of the alerts apart. Of equally good ones, the shortest is taken.
+/// Returns `alertname` and the few label names that best distinguish `alerts`. Of equally good labels, the one with the
+/// shortest values is taken.
 fn telling_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
     let candidates: BTreeSet<&str> = alerts.iter().copied().flat_map(Labels::names).collect();
     let told_apart = |names: &[&str]| {
@@ -179,8 +182,8 @@ fn telling_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
     names
 }
 
-/// The alerts that may have been meant, as far as the server tells. The narrow questions come first, because a large
-/// site has too many alerts for the wide ones.
+/// Fetches current and past alerts that `matchers` may have been meant for, ignoring failed requests. Loosened matchers
+/// are tried before an unfiltered query, whose response may be too large at a big site.
 async fn candidates(server: &Server, period: Option<Pair>, matchers: &[Matcher]) -> Vec<Labels> {
     let widened = matchers.iter().filter(|matcher| matcher.op().is_equal()).filter_map(|matcher| {
         let pattern = format!("(?i).*{}.*", regex::escape(matcher.value()));
@@ -197,7 +200,7 @@ async fn candidates(server: &Server, period: Option<Pair>, matchers: &[Matcher])
     known
 }
 
-/// Prints the server's answers, one for each alert.
+/// Prints `texts`, the server's JSON explanations, one for each alert.
 fn print(texts: &[String], form: Output, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     for (index, text) in texts.iter().enumerate() {
         let answer =
@@ -213,8 +216,9 @@ fn print(texts: &[String], form: Output, context: &Context, out: &mut dyn Write)
     Ok(())
 }
 
-/// By fingerprint: the alerts that match now, or else those of the newest decisions, or else those that ended before
-/// any.
+/// Returns the labels of the alerts that match `matchers`, by fingerprint. It looks among the current alerts, then in
+/// the newest entries of the decision log, then among alerts that ended before any decision was logged, and stops at
+/// the first source with a match.
 async fn find(
     server: &Server,
     period: Option<Pair>,
@@ -241,7 +245,7 @@ async fn find(
     unrecorded(server, &query).await
 }
 
-/// The matching alerts in the decision log.
+/// Queries the server's decision log, and returns the labels of the alerts in it that match `matchers`, by fingerprint.
 async fn recorded(server: &Server, query: &[Pair], matchers: &[Matcher]) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Deserialize)]
     struct Page {
@@ -276,7 +280,7 @@ async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, 
         dropped: Vec<String>,
     }
 
-    // An older server answers with a page.
+    // An older server answers with HTML, which counts as no match.
     let Found { ended, dropped } = serde_json::from_str(&server.own("/why", query).await?).unwrap_or_default();
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();

@@ -1,4 +1,4 @@
-//! Compares what two files would have sent, for each receiver, and prints the result.
+//! Compares what two configurations would have sent to each receiver in a replay, and prints the result.
 
 use std::{collections::BTreeMap, io::Write, time::Duration};
 
@@ -25,13 +25,13 @@ use crate::{
 #[derive(Default)]
 pub struct Comparison {
     pub effects: Effects,
-    /// The firings that nobody is notified of any more, by value of `--by` and reason.
+    /// The number of firings that nobody is notified of any more, by the value of the `--by` labels and by reason.
     lost: BTreeMap<(String, String), usize>,
-    /// The firings that some integration loses.
+    /// The number of firings that at least one integration is no longer notified of.
     partly_lost: usize,
-    /// For each firing that some integration gets later, the longest delay.
+    /// The longest extra delay of each firing that some integration is notified of later than before.
     delays: Vec<Duration>,
-    /// The firings that nobody was notified of before.
+    /// The number of firings that are notified only with the new configuration.
     added: usize,
 }
 
@@ -99,7 +99,7 @@ impl Comparison {
         }
     }
 
-    /// The longest delay, in whole seconds.
+    /// Returns the longest of `delays`, rounded down to whole seconds.
     fn longest_delay(&self) -> Duration {
         Duration::from_secs(self.delays.iter().max().map_or(0, Duration::as_secs))
     }

@@ -1,20 +1,21 @@
-//! Turns the moments at which a series of `ALERTS` appears and vanishes into firings.
+//! Turns the times at which a series of `ALERTS` appears and vanishes into firings.
 //!
-//! A query sees a sample only for Prometheus's lookback time, so the alert of a slower rule vanishes between
-//! evaluations. An alert cannot really end, or begin again, sooner than one interval of its rule.
+//! A query sees a sample only for Prometheus's lookback time, so the series of a rule with a longer interval vanishes
+//! between evaluations. Such gaps are closed, since an alert cannot end or begin again sooner than one interval of its
+//! rule.
 
 use chrono::TimeDelta;
 
 use crate::base::clock::Time;
 
 pub struct Episodes {
-    /// The interval of the rule; zero if it is not known.
+    /// The evaluation interval of the alert's rule. Zero if it is not known.
     interval: TimeDelta,
-    /// How exact the moments are.
+    /// The step of the range queries, which is the precision of all times.
     step: TimeDelta,
     appeared: Time,
     vanished: Time,
-    /// Starts and ends.
+    /// The start and the end of each firing so far. The end is `None` while the alert still fires.
     pub firings: Vec<(Time, Option<Time>)>,
 }
 
@@ -23,7 +24,7 @@ impl Episodes {
         Episodes { interval, step, appeared: Time::default(), vanished: Time::default(), firings: Vec::new() }
     }
 
-    /// Moments must come in order.
+    /// Records that the series appears or vanishes at `at`. Calls must be in order of time.
     pub fn add(&mut self, at: Time, appears: bool) {
         if appears { self.appear(at) } else { self.vanish(at) }
     }
@@ -56,7 +57,7 @@ impl Episodes {
 mod tests {
     use super::*;
 
-    /// The series appears at the first of these seconds, vanishes at the second, and so on.
+    /// Returns the firings of a series that appears at the first of `moments`, vanishes at the second, and so on.
     fn firings(interval: i64, moments: &[i64]) -> Vec<(i64, Option<i64>)> {
         let mut episodes = Episodes::new(TimeDelta::seconds(interval), TimeDelta::seconds(15));
         for (index, at) in moments.iter().enumerate() {

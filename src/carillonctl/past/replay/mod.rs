@@ -1,4 +1,5 @@
-//! `replay`: rehearses one or two configurations with the alerts that Prometheus had.
+//! `replay`: reads past alerts from Prometheus, and runs them through one or two configurations in virtual time, to
+//! show what would have been sent.
 
 mod comparison;
 mod episodes;
@@ -67,8 +68,11 @@ pub struct ReplayArgs {
     files: Vec<PathBuf>,
 }
 
+/// Replays the alerts, and prints a report for one file or a comparison for two.
+///
 /// # Errors
-/// A flag or a file is wrong, or Prometheus does not answer; with `--exit-code` also if a receiver is worse off.
+/// A flag or a file is invalid, or Prometheus does not answer. With `--exit-code`, also if a receiver is worse off or
+/// nothing was compared.
 pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let terms = args.period.terms()?;
     let (from, until) = period(&args.period, context.clock.now())?;
@@ -128,7 +132,7 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     verdict(&comparison, has_compared)
 }
 
-/// The result with `--exit-code`.
+/// Decides the result for `--exit-code`: an error if a receiver is worse off, or if no firing was compared.
 fn verdict(comparison: &Comparison, has_compared: bool) -> Result<(), CtlError> {
     match comparison.effects.failing().count() {
         0 if has_compared => Ok(()),
@@ -139,7 +143,8 @@ fn verdict(comparison: &Comparison, has_compared: bool) -> Result<(), CtlError> 
     }
 }
 
-/// Of two files, the first gets the names that its receivers have in the second.
+/// Loads the one or two configuration files. With two, receivers that were renamed get their new names in the old file
+/// too.
 fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlError> {
     let mut files = args.files.iter().map(|path| loading::load(path, context)).collect::<Result<Vec<_>, _>>()?;
     if (files.len() == 1 && args.exit_code) || (files.len() == 2 && args.period.csv) {
@@ -153,7 +158,8 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
     Ok(files)
 }
 
-/// The time to rehearse. Without margins around the period, standing alerts would look new, and the last ones lost.
+/// Returns the time range to simulate: `from` to `until` with a margin on each side. Without the margins, alerts that
+/// were firing already would look new, and the last alerts would look lost.
 fn with_margins(files: &[Loaded], from: Time, until: Time) -> (Time, Time) {
     let longest = |of: fn(&Route) -> Duration| {
         let routes = files.iter().flat_map(|file| file.config.route.all_routes());
@@ -196,7 +202,7 @@ async fn fetch(
         return Err(CtlError::Text("--step must be from 1s to 5m".to_owned()));
     }
 
-    // The login of Alertmanager is not for Prometheus.
+    // The credentials for Alertmanager must not be sent to Prometheus.
     let globals = Globals { http_config_file: args.http_config_file.clone(), ..context.globals.clone() };
     let labels = parse::pairs(context.mode, &args.label)?;
     let step = delta(Duration::from_secs(args.step.as_secs()));
@@ -218,7 +224,8 @@ async fn fetch(
     Ok((firings, warnings))
 }
 
-/// The silences that `--alertmanager.url` has of the period, and a text that says how many they are.
+/// Fetches the server's silences that overlap the time range. Also returns a text with their number, for the report's
+/// header.
 async fn silences(
     context: &Context,
     (from, until): (Time, Time),

@@ -1,4 +1,4 @@
-//! Rehearses one file, and keeps who was notified of which firing.
+//! Replays the alerts with one configuration, and records which integration was notified of which firing.
 
 use std::{collections::HashMap, ops::ControlFlow, sync::Arc};
 
@@ -23,13 +23,13 @@ use crate::{
     pipeline::Router,
 };
 
-/// A receiver, with the kind and the index of an integration.
+/// An integration, identified by its receiver's name, its kind and its index.
 pub type Target = (Arc<str>, &'static str, usize);
 
-/// The first notification of each firing to each integration, by alert and start.
+/// For each firing, identified by fingerprint and start, the time of its first notification to each integration.
 type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
 
-/// What one file would have sent.
+/// The notifications that one configuration would have sent in a replay.
 pub struct Played<'l> {
     pub file: &'l Loaded,
     router: Router,
@@ -39,7 +39,8 @@ pub struct Played<'l> {
 }
 
 impl Played<'_> {
-    /// Why a destination did not get the firing. It had it through `receiver`, and has these `outlets` in this file.
+    /// Explains why this configuration does not send `firing` to a destination that got it through the old `receiver`.
+    /// `outlets` are the integrations that lead to that destination in this configuration.
     pub fn reason(&self, firing: &Firing, receiver: &str, outlets: &[Outlet<'_>]) -> String {
         let routes = self.router.targets(&firing.labels);
         let leading_there = routes.iter().filter(|route| outlets.iter().any(|one| *one.receiver == *route.receiver));
@@ -105,7 +106,7 @@ pub fn play<'l>(
     })
 }
 
-/// Notes the firings of which this notification is the first to its integration.
+/// Adds the time of `sent` to `notified` for each firing alert that its integration had not been notified of.
 fn note_first(notified: &mut Notified, sent: &Sent) {
     let notification = &sent.notification;
 

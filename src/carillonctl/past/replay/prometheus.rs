@@ -1,4 +1,5 @@
-//! Reads firings from the series `ALERTS` of a Prometheus. It asks only for the moments at which they begin and end.
+//! Reads past firings from the series `ALERTS` of a Prometheus. The queries return only the times at which firings
+//! begin and end.
 
 use std::collections::BTreeMap;
 
@@ -22,9 +23,9 @@ use crate::{
 };
 
 const FIRING: &str = r#"ALERTS{alertstate="firing"}"#;
-/// Steps of one request. Prometheus allows 11,000.
+/// The maximum number of steps in one range query. Prometheus allows 11,000.
 const STEPS_MAX: i32 = 5760;
-/// A request that was too large for Prometheus is halved down to this.
+/// The minimum number of steps to which a range query is halved when Prometheus finds it too large.
 const STEPS_MIN: i32 = 45;
 pub const FIRINGS_MAX: usize = 250_000;
 
@@ -32,7 +33,7 @@ pub struct Source<'s> {
     pub url: &'s str,
     pub globals: &'s Globals,
     pub step: TimeDelta,
-    /// What may be missing or wrong.
+    /// The warnings collected so far about data that may be missing or wrong.
     pub warnings: Vec<String>,
 }
 
@@ -59,7 +60,7 @@ struct Series {
 
 #[derive(Deserialize)]
 struct RuleGroup {
-    /// In seconds.
+    /// The group's evaluation interval, in seconds.
     interval: f64,
     rules: Vec<Rule>,
 }
@@ -71,13 +72,14 @@ struct Rule {
 }
 
 struct Refusal {
-    /// `None` if there was no answer.
+    /// The HTTP status of the failed request. `None` if there was no response.
     status: Option<u16>,
     error: CtlError,
 }
 
 impl Source<'_> {
-    /// Each request has the whole `--timeout`.
+    /// Sends a request to Prometheus's API, collects its warnings, and returns its `data`. Each request gets the whole
+    /// `--timeout`.
     async fn get<T: DeserializeOwned>(&mut self, path: &str, query: &[Pair]) -> Result<T, Refusal> {
         let server = Server::at(self.url, self.globals).map_err(|error| Refusal { status: None, error })?;
         let response =
@@ -140,10 +142,11 @@ impl Source<'_> {
         groups
     }
 
-    /// The firings between `from` and `until`, with the labels that Alertmanager would get. `progress` counts hours.
+    /// Returns the firings between `from` and `until`, with the labels that Alertmanager would get. `labels` are
+    /// additional external labels. `progress` advances once for each hour that was read.
     ///
     /// # Errors
-    /// A request fails, or there are more than `room` firings.
+    /// A request fails, or there are more than `limit` firings.
     pub async fn firings(
         &mut self,
         (from, until): (Time, Time),
@@ -160,7 +163,7 @@ impl Source<'_> {
         let groups = self.rule_groups().await;
         let step = self.step;
         let mut alerts = BTreeMap::new();
-        // Returns the number of firings so far.
+        // Adds the starts and ends in `edges`, and returns the number of firings so far.
         let mut add = |mut edges: Vec<(Time, bool, Labels)>| {
             edges.sort_unstable_by_key(|(at, begins, _)| (*at, *begins));
             for (at, begins, alert) in edges {
@@ -178,7 +181,7 @@ impl Source<'_> {
         while start <= until {
             let end = (start + self.step * (steps - 1)).min(until);
             match self.edges(start, end).await {
-                // 422 is also the answer to more samples than --query.max-samples, and 503 to a timeout.
+                // Prometheus answers 422 to a query above --query.max-samples, and 503 to a timeout.
                 Err(Refusal { status: Some(422 | 503), .. }) if steps > STEPS_MIN => steps /= 2,
                 Err(Refusal { error, .. }) => return Err(error),
                 Ok(found) => {
@@ -201,7 +204,7 @@ impl Source<'_> {
         Ok(alerts.iter().flat_map(|(labels, episodes)| firings(&relabeling, labels, episodes, until)).collect())
     }
 
-    /// The moments at which an alert appears (`true`) or vanishes.
+    /// Returns the times from `start` to `end` at which an alert's series appears (`true`) or vanishes (`false`).
     async fn edges(&mut self, start: Time, end: Time) -> Result<Vec<(Time, bool, Labels)>, Refusal> {
         let before = format!("{FIRING} offset {}s", self.step.num_seconds());
         let appearing = format!("{FIRING} unless {before}");
@@ -230,7 +233,8 @@ impl Source<'_> {
         self.get("/api/v1/query_range", &query).await
     }
 
-    /// Warns of missing data, since Prometheus answers for a time beyond its retention as if nothing had fired.
+    /// Adds a warning if Prometheus has no data for the start of the time range. For a time beyond its retention, it
+    /// answers as if nothing had fired.
     async fn note_holes(&mut self, from: Time, until: Time) {
         let step = TimeDelta::seconds(((until - from).num_seconds() / 200).max(1));
         let Ok(data) = self.range("group(up) or group(ALERTS)".to_owned(), from, until, step).await else { return };
@@ -251,7 +255,7 @@ fn own(metric: LabelMap) -> Labels {
     metric.iter().filter(|(name, _)| !matches!(name.as_str(), "__name__" | "alertstate")).collect()
 }
 
-/// The shortest interval of the rules that may have made the alert, or zero.
+/// Returns the shortest evaluation interval of the rules that may have produced `alert`, or zero if no rule fits.
 fn interval(groups: &[RuleGroup], alert: &Labels) -> TimeDelta {
     let has = |(name, value): (&String, &String)| value.contains("{{") || alert.get(name).unwrap_or_default() == value;
     let fits = |rule: &Rule| alert.get("alertname") == Some(&rule.name) && rule.labels.iter().flatten().all(has);
@@ -259,7 +263,8 @@ fn interval(groups: &[RuleGroup], alert: &Labels) -> TimeDelta {
     TimeDelta::seconds(intervals.min().unwrap_or_default().into())
 }
 
-/// An end after `until` is only a guess, and is left out.
+/// Returns the firings of one series with relabelled `labels`, or nothing if relabelling drops the alert. An end after
+/// `until` is only a guess, so that firing stays open.
 fn firings(relabeling: &Relabeling, labels: &Labels, episodes: &Episodes, until: Time) -> Vec<Firing> {
     let labels = relabeling.apply(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
     let Some(labels) = labels.map(Labels::from_pairs).filter(|labels| !labels.is_empty()) else { return Vec::new() };

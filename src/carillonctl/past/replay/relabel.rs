@@ -1,4 +1,5 @@
-//! What Prometheus does to the labels of an alert before it posts it: external labels, then `alert_relabel_configs`.
+//! Changes an alert's labels as Prometheus does before it posts the alert: adds the external labels, then applies
+//! `alert_relabel_configs`.
 
 use std::collections::BTreeMap;
 
@@ -33,11 +34,12 @@ struct Global {
 #[serde(default)]
 struct Alerting {
     alert_relabel_configs: Vec<Rule>,
-    /// Each may have rules of its own.
+    /// The entries of `alertmanagers`, each of which may have its own `alert_relabel_configs`.
     alertmanagers: Vec<Alerting>,
 }
 
-/// As `/api/v1/status/config` writes it: defaults are filled in, but for `regex`, and empty texts are left out.
+/// A relabelling rule as `/api/v1/status/config` writes it: with all defaults filled in except that of `regex`, and
+/// without empty strings.
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 struct Rule {
@@ -67,7 +69,8 @@ enum Action {
     Uppercase,
 }
 
-/// Reads one key at the top of the file. The other keys may have megabytes.
+/// Parses only the top-level section `key` of Prometheus's configuration, since the other sections may be megabytes
+/// long.
 fn section(yaml: &str, key: &str) -> Result<File, String> {
     let lines = yaml.split_inclusive('\n').skip_while(|line| !line.starts_with(key));
     let text: String = lines.take_while(|line| line.starts_with(key) || line.starts_with([' ', '\n'])).collect();
@@ -98,7 +101,8 @@ fn rules(alerting: &Alerting, warnings: &mut Vec<String>) -> Result<Vec<(Rule, R
 }
 
 impl Relabeling {
-    /// What cannot be applied here is left out, with a warning.
+    /// Reads the external labels and relabelling rules from Prometheus's configuration `yaml`. A part that cannot be
+    /// applied is skipped, and reported in `warnings`.
     pub fn of(yaml: &str, warnings: &mut Vec<String>) -> Self {
         let external = section(yaml, "global:").map(|file| file.global.external_labels).unwrap_or_else(|why| {
             warnings.push(format!("The external labels cannot be read; --label adds labels ({why})."));
@@ -113,7 +117,7 @@ impl Relabeling {
         Relabeling { external, rules }
     }
 
-    /// `None` if the alert is dropped.
+    /// Adds the external labels to `labels` and applies the rules. Returns `None` if a rule drops the alert.
     pub fn apply(&self, mut labels: LabelMap) -> Option<LabelMap> {
         for (name, value) in &self.external {
             labels.entry(name.clone()).or_insert_with(|| value.clone());
@@ -129,7 +133,8 @@ impl Relabeling {
 }
 
 impl Rule {
-    /// The labels that the rule sets, with an empty value for those that it removes. `None` if it drops the alert.
+    /// Returns the labels that the rule sets, with an empty value for each label that it removes. `None` if it drops
+    /// the alert.
     fn changes(&self, regex: &Regex, labels: &LabelMap) -> Option<Vec<(String, String)>> {
         let get = |name: &String| labels.get(name).map_or("", String::as_str);
         let source = self.source_labels.iter().map(get).collect::<Vec<_>>().join(&self.separator);
