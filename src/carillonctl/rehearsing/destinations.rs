@@ -1,5 +1,8 @@
-//! Finds the integrations of two files that send to the same place, wherever they stand. `diff` and `replay` compare
-//! what these destinations get.
+//! Pairs the integrations of an old and a new configuration that send to the same address, even if they were moved or
+//! their receiver was renamed. `diff` and `replay` compare what each of these *destinations* gets.
+//!
+//! An *outlet* is one integration of one configuration. Pairs are arrays of two, and their index is called the *side*:
+//! 0 for the old configuration, 1 for the new one.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -17,7 +20,7 @@ use crate::{
     pipeline::Router,
 };
 
-/// These keys say what is sent or how, not where.
+/// The keys of an integration that affect what is sent or how, but not where it goes.
 const CONTENT: [&str; 14] = [
     "send_resolved",
     "timeout",
@@ -35,22 +38,22 @@ const CONTENT: [&str; 14] = [
     "headers.To",
 ];
 
-/// The old and the new routes of one alert to one destination.
+/// The routes by which one alert reaches one destination, in the old and in the new configuration.
 pub type Routes<'c> = [Vec<&'c Route>; 2];
 
-/// One integration of one file.
+/// One integration in one of the two configurations, with its settings.
 pub struct Outlet<'c> {
     pub receiver: &'c str,
     pub integration: &'c IntegrationConfig,
     pub keys: Keys,
-    /// The keys that say where it sends.
+    /// The settings that determine where the integration sends: `keys` without `CONTENT`.
     address: Keys,
-    /// The address has the value of a variable, which in CI is a dummy.
+    /// Whether `address` has a value from an environment variable, which in CI is usually a dummy.
     has_variable: bool,
 }
 
 impl Outlet<'_> {
-    /// `team slack[0]`.
+    /// Returns the names of the receiver and the integration, such as `team slack[0]`.
     pub fn name(&self) -> String {
         format!("{} {}", self.receiver, name_of(self.integration))
     }
@@ -73,19 +76,20 @@ impl Outlet<'_> {
     }
 }
 
-/// The old and the new outlets to one place; at most one of each receiver.
+/// The old and the new integrations that send to one address. Each side has at most one integration per receiver.
 pub type Destination<'c> = [Vec<Outlet<'c>>; 2];
 
 pub struct Destinations<'c> {
-    /// The old and the new one. An index into such a pair is a side.
+    /// The old and the new configuration. An index into a pair like this is called a side: 0 is old, 1 is new.
     pub configs: [&'c Config; 2],
     pub routers: [Router; 2],
-    /// A destination's id is its index.
+    /// All destinations. The id of a destination is its index in this list.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
     /// The old name of each renamed receiver, by its new name.
     old_names: HashMap<&'c str, &'c str>,
-    /// A server's masks make all secrets look equal.
+    /// Whether the old configuration comes from a server, which masks its secrets, so that different addresses may look
+    /// equal.
     is_masked: bool,
 }
 
@@ -103,7 +107,8 @@ impl<'c> Destinations<'c> {
         pairing.finish(files)
     }
 
-    /// A server's masks make all secrets look equal, so integrations are only paired within their receiver.
+    /// Pairs the integrations of a server's configuration and a file. The server masks secrets, so different addresses
+    /// may look equal, and integrations are only paired within the same receiver.
     pub fn as_shown(files: [&'c Loaded; 2]) -> Self {
         let mut pairing = Pairing::of(files, files.map(settings::as_shown));
 
@@ -113,12 +118,12 @@ impl<'c> Destinations<'c> {
         Destinations { is_masked: true, ..pairing.finish(files) }
     }
 
-    /// The ids of a receiver's destinations.
+    /// Returns the ids of the destinations of `receiver` in the old (`side` 0) or the new (`side` 1) configuration.
     pub fn of_receiver(&self, side: usize, receiver: &str) -> &[usize] {
         self.by_receiver[side].get(receiver).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The id of an integration's destination.
+    /// Returns the id of the destination to which the integration `kind[index]` of `receiver` sends.
     pub fn of_integration(&self, side: usize, receiver: &str, kind: &str, index: usize) -> Option<usize> {
         let is_wanted = |outlet: &Outlet<'_>| outlet.integration.kind == kind && outlet.integration.index == index;
         let mut ids = self.of_receiver(side, receiver).iter().copied();
@@ -129,15 +134,15 @@ impl<'c> Destinations<'c> {
         self.all[id][side].iter().find(|outlet| outlet.receiver == receiver)
     }
 
-    /// The old and the new outlets through which these routes reach a destination.
+    /// Returns the old and the new integrations through which `routes` reach the destination `id`.
     pub fn outlets(&self, id: usize, routes: &Routes<'_>) -> [Vec<&Outlet<'c>>; 2] {
         [0, 1].map(|side| routes[side].iter().filter_map(|route| self.outlet(id, side, &route.receiver)).collect())
     }
 
-    /// The routes of an alert in one file.
+    /// Returns the routes of `alert` in the old (`side` 0) or the new (`side` 1) configuration.
     ///
-    /// `NotificationUndelivered` is not raised without a fallback route, so it takes no other route. Its label
-    /// `receiver` has the name that the new file uses.
+    /// `NotificationUndelivered` gets only its fallback routes, since Carillon does not raise it without one. Its label
+    /// `receiver` must have the receiver's name in the new configuration.
     pub fn routes(&self, side: usize, alert: &Labels) -> Vec<&Route> {
         let router = &self.routers[side];
         if !is_undelivered_alarm(alert) {
@@ -148,12 +153,12 @@ impl<'c> Destinations<'c> {
         let watched = if side == 0 { self.old_names.get(named).copied().unwrap_or(named) } else { named };
         let mut routes = router.fallbacks_of(&Labels::from_pairs(alert.iter().chain([("receiver", watched)])));
 
-        // A receiver that fails cannot report that.
+        // A failing receiver cannot be its own fallback.
         routes.retain(|route| *route.receiver != *watched);
         routes
     }
 
-    /// The alert's routes, by the id of their destination.
+    /// Returns the old and the new routes of `alert`, grouped by the id of the destination that they lead to.
     pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'_>> {
         let mut found: BTreeMap<usize, Routes<'_>> = BTreeMap::new();
         for side in [0, 1] {
@@ -166,7 +171,8 @@ impl<'c> Destinations<'c> {
         found
     }
 
-    /// For a destination that only the new file has: another integration of its receiver that sends there already.
+    /// If the destination `id` exists only in the new configuration, returns an earlier integration of the same
+    /// receiver that has the same address. `None` if there is no such duplicate, or if secrets are masked.
     pub fn repeated_by(&self, id: usize) -> Option<&Outlet<'c>> {
         let [old, new] = &self.all[id];
         if self.is_masked || !old.is_empty() {
@@ -178,7 +184,8 @@ impl<'c> Destinations<'c> {
         earlier.filter_map(|other| self.outlet(*other, 1, added.receiver)).find(|other| other.is_twin_of(added))
     }
 
-    /// The name in the new file of a receiver that is gone, if a new receiver has just its destinations.
+    /// Returns the new name of the receiver `old` if it was renamed: `old` is gone, and a new receiver has exactly its
+    /// destinations.
     pub fn new_name(&self, old: &str) -> Option<&'c str> {
         if self.configs[1].receiver(old).is_some() {
             return None;
@@ -195,7 +202,7 @@ impl<'c> Destinations<'c> {
 
 struct Pairing<'c> {
     paired: Vec<Destination<'c>>,
-    /// The old and the new outlets that have no counterpart yet.
+    /// The old and the new integrations that have not been paired yet.
     left: [Vec<Outlet<'c>>; 2],
 }
 
@@ -204,7 +211,7 @@ impl<'c> Pairing<'c> {
         Pairing { paired: Vec::new(), left: [outlets_of(old, old_values), outlets_of(new, new_values)] }
     }
 
-    /// Gives each old outlet the first new one that `fits`.
+    /// Pairs each unpaired old integration with the first unpaired new one for which `fits` is true.
     fn pair(&mut self, fits: impl Fn(&Outlet<'c>, &Outlet<'c>) -> bool) {
         for old in std::mem::take(&mut self.left[0]) {
             match self.left[1].iter().position(|new| fits(&old, new)) {
@@ -214,8 +221,8 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// What is left in both lists has a new address, as when a key is replaced. But two places that have become one
-    /// are a loss.
+    /// Pairs the remaining integrations of the same receiver and kind, whose address has changed, as when an API key is
+    /// replaced. If two different addresses have become one, one of them stays unpaired and counts as lost.
     fn pair_new_addresses(&mut self) {
         for old in std::mem::take(&mut self.left[0]) {
             let is_merged = |new: &Outlet<'c>| {
@@ -230,7 +237,8 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Finds the receivers that were copied, or merged into one.
+    /// Adds each unpaired integration to the destination that has its address. This recognises receivers that were
+    /// copied, or merged into one.
     fn join_copies(&mut self) {
         for side in [0, 1] {
             for outlet in std::mem::take(&mut self.left[side]) {
@@ -242,7 +250,8 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// An address that several destinations have, or that comes from a variable, may be a dummy and proves nothing.
+    /// Returns the id of the only destination that has the address of `copy` in the other configuration. An address
+    /// that several destinations share, or that comes from a variable, may be a dummy, and gives `None`.
     fn original_of(&self, copy: &Outlet<'c>, side: usize) -> Option<usize> {
         let has_address = |id: &usize| self.paired[*id][1 - side].iter().any(|other| other.has_same_address(copy));
         let mut ids = (0..self.paired.len()).filter(has_address);

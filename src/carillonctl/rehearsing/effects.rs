@@ -1,4 +1,5 @@
-//! What a new configuration changes for a receiver, and which of these changes are worse. `diff` and `replay` share it.
+//! The effects of a configuration change on each alert and receiver, ranked by severity and formatted for output.
+//! `diff` and `replay` both use them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,7 +16,7 @@ use crate::{
     config::{Config, Route},
 };
 
-/// Receivers that one line names.
+/// The maximum number of receivers that one line names.
 const NAMED_MAX: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -40,20 +41,20 @@ impl Weight {
     }
 }
 
-/// One change for one alert: a sentence around the name of a receiver.
+/// One consequence of a configuration change for one alert. Its text is `before`, `receiver` and `after`, joined.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Effect {
     pub weight: Weight,
     before: &'static str,
     after: String,
     receiver: String,
-    /// Another alert that must fire for this to happen.
+    /// Another alert that must be firing for the effect to occur, such as the source of an inhibition.
     beside: Option<Labels>,
-    /// Sentences below the example that say why, and what to do.
+    /// An explanation with advice, which is printed below the example alert. May be empty.
     explanation: String,
-    /// It gets a line of its own for each receiver, with an example of that receiver.
+    /// Whether the effect is printed separately for each receiver, instead of in one line for all of them.
     is_apart: bool,
-    /// The alert still goes to this receiver, at other times.
+    /// Whether only the timing changes, and the alert still goes to this receiver.
     is_timing: bool,
 }
 
@@ -110,7 +111,7 @@ impl Effect {
     }
 }
 
-/// The effects for each alert.
+/// The effects of a configuration change, by the labels of the affected alert.
 #[derive(Default)]
 pub struct Effects(pub BTreeMap<Labels, BTreeSet<Effect>>);
 
@@ -119,12 +120,12 @@ impl Effects {
         self.0.entry(alert.clone()).or_default().insert(effect);
     }
 
-    /// The alerts with an effect that is more than harmless.
+    /// Returns the alerts that have an effect other than `Harmless`.
     pub fn failing(&self) -> impl Iterator<Item = &Labels> {
         self.0.keys().filter(|alert| self.fails(alert))
     }
 
-    /// How many alerts have an effect of one of these weights.
+    /// Returns the number of alerts that have an effect with one of `weights`.
     pub fn count(&self, weights: &[Weight]) -> usize {
         self.0.values().filter(|effects| effects.iter().any(|effect| weights.contains(&effect.weight))).count()
     }
@@ -133,12 +134,13 @@ impl Effects {
         self.0.get(alert).and_then(BTreeSet::first).is_some_and(|worst| worst.weight != Weight::Harmless)
     }
 
-    /// Whether the alert fails for more than a timer.
+    /// Whether `alert` has an effect that is neither harmless nor only a change of timing.
     pub fn goes_elsewhere(&self, alert: &Labels) -> bool {
         self.0.get(alert).into_iter().flatten().any(|effect| effect.weight != Weight::Harmless && !effect.is_timing)
     }
 
-    /// Each change once, the worst first, with its receivers and the alert that has the fewest labels.
+    /// Formats each distinct effect once, the worst first, with its receivers and the example alert that has the fewest
+    /// labels.
     pub fn folded(&self) -> String {
         let mut equal: BTreeMap<_, Vec<(&Labels, &Effect)>> = BTreeMap::new();
         for (alert, effects) in &self.0 {
@@ -151,7 +153,7 @@ impl Effects {
         equal.values().filter_map(|cases| folded_lines(cases)).collect()
     }
 
-    /// Each alert with its effects.
+    /// Formats each alert followed by all its effects, for `-o extended`.
     pub fn listed(&self) -> String {
         let mut text = String::new();
         for (alert, effects) in &self.0 {
@@ -161,7 +163,8 @@ impl Effects {
         text
     }
 
-    /// Adds what a destination that still gets the alert loses after the first notification: the end, or heartbeats.
+    /// Adds the effects on the later notifications of `alert`: a "resolved" that is no longer sent, or another repeat
+    /// interval, which is harmful only for a heartbeat.
     pub fn add_ends_and_heartbeats(&mut self, destinations: &Destinations<'_>, alert: &Labels) {
         for (id, routes) in destinations.reached_by(alert) {
             if let Some(effect) = other_repeats(destinations.configs[0], &routes, alert) {
@@ -200,7 +203,7 @@ fn other_repeats(old_config: &Config, [old, new]: &Routes<'_>, alert: &Labels) -
     }
 }
 
-/// The lines for one change that all these alerts have.
+/// Formats one effect that all `cases` share, with one of their alerts as an example.
 fn folded_lines(cases: &[(&Labels, &Effect)]) -> Option<String> {
     let size = |(alert, effect): &&(&Labels, &Effect)| alert.len() + effect.beside.as_ref().map_or(0, Labels::len);
     let (example, effect) = cases.iter().min_by_key(size)?;
@@ -215,7 +218,7 @@ fn folded_lines(cases: &[(&Labels, &Effect)]) -> Option<String> {
     Some(format!("{}    {}{}", effect.line_for(&receivers), wrapped(&which, "    "), effect.explanation_lines()))
 }
 
-/// `a`, `a and b`, or `a, b, c, d and 7 more`.
+/// Joins `names` as `a`, `a and b`, or `a, b, c, d and 7 more`.
 pub fn some_of(names: &BTreeSet<&str>) -> String {
     let mut named: Vec<&str> = names.iter().copied().take(NAMED_MAX).collect();
     let last = match names.len() - named.len() {
@@ -225,7 +228,8 @@ pub fn some_of(names: &BTreeSet<&str>) -> String {
     if named.is_empty() { last } else { format!("{} and {last}", named.join(", ")) }
 }
 
-/// A repeat waits for a flush of its group.
+/// Returns the actual time between two repeats of `route`: `repeat_interval` rounded up to a multiple of
+/// `group_interval`, since a repeat waits for a flush.
 fn repeat_period(route: &Route) -> Duration {
     let flushes = route.repeat_interval.as_millis().div_ceil(route.group_interval.as_millis().max(1));
     route.group_interval.saturating_mul(u32::try_from(flushes).unwrap_or(u32::MAX))
@@ -235,7 +239,7 @@ pub fn notifies(config: &Config, route: &Route) -> bool {
     config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty())
 }
 
-/// The labels with another value for `name`. An empty value removes the label.
+/// Returns `labels` with the label `name` set to `value`. An empty `value` removes the label.
 pub fn with_label(labels: &Labels, name: &str, value: &str) -> Labels {
     let others = labels.iter().filter(|(other, _)| *other != name);
     others.chain([(name, value)]).filter(|(_, value)| !value.is_empty()).collect()

@@ -1,4 +1,5 @@
-//! The commands that try a configuration before it is deployed, on the real pipeline (`app::rehearsal`).
+//! The commands that try a configuration before it is deployed: `diff`, `preview` and `test`. They use rehearsals
+//! (`app::rehearsal`), which run the real pipeline in virtual time and send nothing.
 
 pub(super) mod destinations;
 pub(super) mod diff;

@@ -1,4 +1,4 @@
-//! `preview`: what each integration of a file would send for one alert.
+//! `preview`: shows what each integration of a configuration file would send for one alert.
 
 use std::{
     fs,
@@ -50,6 +50,8 @@ pub struct PreviewArgs {
     labels: Vec<String>,
 }
 
+/// Prints the firing and the resolved message of each integration that the alert reaches.
+///
 /// # Errors
 /// The file is invalid, or an integration would fail.
 pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -96,7 +98,7 @@ pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> 
     if has_failed { Err(CtlError::AlreadyPrinted) } else { Ok(()) }
 }
 
-/// The notifications of the script without repeats, sorted by receiver and integration.
+/// Runs `script` in virtual time, and returns its notifications without repeats, sorted by receiver and integration.
 fn first_and_resolved(loaded: &Loaded, script: &Script, context: &Context) -> Result<Vec<Sent>, CtlError> {
     let mut all = Vec::new();
     rehearsal::rehearse(loaded, context.mode, script, |event| {
@@ -161,7 +163,7 @@ fn only_to(name: &str, loaded: Loaded) -> Result<Loaded, CtlError> {
     Ok(Loaded { config: Arc::new(Config { route: Arc::new(route), ..(*loaded.config).clone() }), ..loaded })
 }
 
-/// The alert fires until every route has notified of it.
+/// Returns a script in which one alert fires until each of `routes` has notified of it, and then resolves.
 fn script(routes: &[&Route], labels: Labels, annotations: Labels, now: Time) -> Script {
     let longest = |of: fn(&Route) -> std::time::Duration| {
         routes.iter().map(|route| delta(of(route)).min(TimeDelta::days(31))).max().unwrap_or_default()

@@ -1,4 +1,5 @@
-//! Gives the receivers of an old file their new names, so that `replay` shows both in one row.
+//! Renames the receivers of the old configuration to their new names, so that `replay` shows a renamed receiver in one
+//! row.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! What an integration would send, as people read it: without the encodings of JSON, forms and mail.
+//! Renders the message that an integration would send, and decodes its JSON, form or MIME encoding so that people can
+//! read it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,43 +16,47 @@ use crate::{
     template::{TemplateError, Templates},
 };
 
-/// Limit for one integration, in case that it waits for something.
+/// The time limit for the dry run of one integration, in case the integration blocks.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How a value of several lines continues.
+/// The line break and indent inside a value that has several lines.
 const INDENTED_LINE: &str = "\n    ";
 
 #[derive(Debug, Default, Serialize)]
 pub struct Rendered {
     pub text: String,
-    /// Of a mail.
+    /// The HTML part of a mail. `None` for other integrations, and for a mail without HTML.
     pub html: Option<String>,
-    /// Why a template was replaced by a fallback text.
+    /// The error of a template that was replaced by a substitute text. `None` if the message is as configured.
     pub fault: Option<String>,
-    /// As it would go over the wire.
+    /// The request as it would be sent, before decoding.
     #[serde(skip)]
     raw: String,
 }
 
-/// Builds the messages of one configuration.
+/// Renders the messages of one configuration's integrations without sending them.
 pub struct Renderer<'l> {
     loaded: &'l Loaded,
     templates: Templates,
 }
 
 impl<'l> Renderer<'l> {
+    /// Loads the templates of `loaded`.
+    ///
     /// # Errors
     /// A template file is invalid.
     pub fn of(loaded: &'l Loaded) -> Result<Self, TemplateError> {
         Ok(Renderer { loaded, templates: Templates::load(&loaded.config.templates)? })
     }
 
-    /// Why the message cannot be built as it is configured.
+    /// Returns why the message of `sent` cannot be built as configured, or `None` if it can.
     pub async fn failure(&self, sent: &Sent) -> Option<String> {
-        // Certificates may exist only on the server.
+        // A failure to create the integration is not reported, since certificates may exist only on the server.
         let notifier = self.notifier(sent).ok()?;
         self.dry_run(notifier, sent).await.map_or_else(Some, |rendered| rendered.fault)
     }
 
+    /// Renders the message of `sent` in a dry run of its integration.
+    ///
     /// # Errors
     /// The integration would fail before it sends.
     pub async fn render(&self, sent: &Sent) -> Result<Rendered, String> {
@@ -102,7 +107,7 @@ fn without_markup(html: &str) -> String {
     html_to_text(&breaks.iter().fold(html.to_owned(), |html, tag| html.replace(tag, &format!("<br>{tag}"))))
 }
 
-/// The text of a dry run, and the HTML part if it is a mail.
+/// Decodes `raw`, the request of a dry run, into readable text. Also returns the HTML part if the request is a mail.
 fn readable(raw: &str) -> (String, Option<String>) {
     let (head, body) = raw.split_once("\n\n").unwrap_or((raw, ""));
     let first = head.lines().next().unwrap_or_default();
@@ -125,7 +130,7 @@ fn readable(raw: &str) -> (String, Option<String>) {
     (text, None)
 }
 
-/// The text and the HTML part of a mail. `head` has the commands of SMTP.
+/// Returns the readable text of `mail`, and its HTML part. `head` has the SMTP commands, which name the recipients.
 fn readable_mail(head: &str, mail: &Message<'_>) -> (String, Option<String>) {
     let first = head.lines().next().unwrap_or_default();
     let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
@@ -141,7 +146,7 @@ fn readable_mail(head: &str, mail: &Message<'_>) -> (String, Option<String>) {
     (text, html.map(str::to_owned))
 }
 
-/// A line for each value that is not empty.
+/// Appends a `path: value` line to `out` for each non-empty leaf of the JSON `value`.
 fn push_fields(out: &mut String, path: &str, value: &Value) {
     match value {
         Value::Object(fields) => {

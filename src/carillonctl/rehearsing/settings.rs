@@ -1,4 +1,5 @@
-//! The settings of integrations, key by key. They may be secrets, so they are compared and never shown.
+//! Flattens the settings of integrations into keys and values, so that they can be compared. The values may be secrets,
+//! and are never shown.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -8,24 +9,24 @@ use crate::{
     integrations::IntegrationConfig,
 };
 
-/// The value of each key of an integration.
+/// The settings of one integration: the value of each key, by the key's path.
 pub type Keys = BTreeMap<String, String>;
 
-/// By receiver and [`path_of`] its integration.
+/// The settings of all integrations, by the receiver's name and the integration's [`path_of`].
 pub type Values = BTreeMap<(String, String), Keys>;
 
-/// `slack_configs[0]`.
+/// Returns the path of `integration` within its receiver, such as `slack_configs[0]`.
 pub fn path_of(integration: &IntegrationConfig) -> String {
     format!("{}_configs[{}]", integration.kind, integration.index)
 }
 
-/// The keys that differ.
+/// Returns the keys whose values differ between `old` and `new`. A key that both have is returned twice.
 pub fn changed<'k>(old: &'k Keys, new: &'k Keys) -> impl Iterator<Item = &'k String> {
     old.keys().chain(new.keys()).filter(move |key| old.get(*key) != new.get(*key))
 }
 
-/// The values of a file, secrets included. A path below the folder of one of `files` counts from there, since the old
-/// file is often a copy elsewhere.
+/// Returns the settings of all integrations of `loaded`, including secrets. A path below the directory of one of
+/// `files` is made relative, since the old file is often a copy in another directory.
 pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {
@@ -41,14 +42,15 @@ pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     values
 }
 
-/// The value without the deepest folder of `files` that it begins with.
+/// Strips from `value` the longest directory of `files` that it begins with.
 fn relative<'v>(value: &'v str, files: &[PathBuf]) -> &'v str {
     let folders = files.iter().filter_map(|file| file.parent()?.to_str()).filter(|folder| !folder.is_empty());
     let rests = folders.filter_map(|folder| value.strip_prefix(folder)?.strip_prefix('/'));
     rests.min_by_key(|rest| rest.len()).unwrap_or(value)
 }
 
-/// The values as far as a server shows them: without secrets, and of a path only the file's name.
+/// Returns the settings of all integrations as a server shows them: with secrets masked, and paths cut to the file's
+/// name.
 pub fn as_shown(loaded: &Loaded) -> Values {
     let mut values = Values::new();
     for place in places(&loaded.original) {

@@ -22,17 +22,20 @@ use crate::{
     config::{Loaded, Route},
 };
 
-/// Alerts that are rendered for each way to a receiver.
+/// The maximum number of alerts that are rendered for each combination of destination, receivers and grouping.
 const SAMPLES_MAX: usize = 3;
-/// These values are valid as a recipient, as a channel and in a URL.
+/// The values for labels that a sample alert is given. They are valid as a recipient, as a channel and in a URL.
 const VALUES: [&str; 2] = ["one@example.org", "other@example.org"];
 
-/// An alert, the id of a destination, and whether the message is about firing alerts.
+/// Identifies a message by its alert, the id of its destination, and whether it is a firing notification.
 type Message = (Labels, usize, bool);
 
-/// The receiver with its integration, and the error.
+/// For each message that cannot be built, the name of its receiver and integration, and the error.
 type Failures = BTreeMap<Message, (String, String)>;
 
+/// Adds an effect for each message that the old configuration can build and the new one cannot. Only a sample of
+/// `alerts` is rendered.
+///
 /// # Errors
 /// The server would refuse one of the configurations.
 pub async fn add_to(
@@ -60,8 +63,10 @@ pub async fn add_to(
     Ok(())
 }
 
-/// The alerts to render, each with the compared alert that it stands for. They have the labels that they are grouped
-/// by, and differ in those that only the old file groups by, since templates rely on the common labels of a group.
+/// Returns the sample alerts to render, each mapped to the one of `alerts` that it stands for.
+///
+/// Templates rely on the common labels of a group. So the samples have all `group_by` labels, and differ in the labels
+/// that only the old configuration groups by.
 fn samples<'a>(destinations: &Destinations<'_>, alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
     let mut samples = BTreeMap::new();
     let mut counts = BTreeMap::new();
@@ -100,7 +105,7 @@ fn sent(loaded: &Loaded, samples: &BTreeMap<Labels, &Labels>, context: &Context)
     first_messages(loaded, samples.keys().map(firing).collect(), context)
 }
 
-/// The notifications when all these alerts fire at once and then end, with nothing muted.
+/// Returns the notifications that `loaded` sends if all `firings` start at once and then resolve, with nothing muted.
 pub(super) fn first_messages(
     loaded: &Loaded,
     mut firings: Vec<Firing>,

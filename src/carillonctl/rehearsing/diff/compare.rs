@@ -1,6 +1,7 @@
-//! Finds what changes for each alert and destination: integrations, timers, grouping, hours and inhibition.
+//! Finds what changes for each alert and destination: integrations, timers, grouping, time intervals and inhibition.
 //!
-//! It reads these off the routes. `tests/simulation/diff` holds the result against rehearsals of the pipeline.
+//! The effects are worked out from the routes, without running the pipeline. `tests/simulation/diff` checks them
+//! against runs of the pipeline. A `side` is 0 for the old configuration, and 1 for the new one.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -25,12 +26,12 @@ use crate::{
     pipeline::Router,
 };
 
-/// All pagers together are compared like one receiver of this name.
+/// The name used in messages when all pagers of an alert are compared together as one receiver.
 const QUICKEST_PAGER: &str = "its quickest pager";
 const LOSES_PAGER: &str = "loses its pager: ";
 
 pub struct Comparison<'c> {
-    /// The old and the new one.
+    /// The old and the new configuration.
     pub configs: [&'c Config; 2],
     pub destinations: &'c Destinations<'c>,
     pub pagers: &'c Pagers<'c>,
@@ -46,17 +47,17 @@ impl<'c> Comparison<'c> {
         Comparison { configs, destinations, pagers, delay_max, hours, now }
     }
 
-    /// Whether the route reaches somebody at some hour.
+    /// Whether the receiver of `route` has an integration, and the route's time intervals ever let it notify.
     pub fn reaches(&self, side: usize, route: &Route) -> bool {
         notifies(self.configs[side], route) && self.hours[side].is_ever_open(route)
     }
 
-    /// Whether the route reaches a pager at some hour.
+    /// Whether the receiver of `route` is a pager, and the route's time intervals ever let it notify.
     pub fn pages(&self, side: usize, route: &Route) -> bool {
         self.pagers.has(side, &route.receiver) && self.hours[side].is_ever_open(route)
     }
 
-    /// The alert's routes that `count`.
+    /// Returns the old and the new routes of `alert` for which `count` is true.
     fn routes(&self, alert: &Labels, count: impl Fn(usize, &Route) -> bool) -> Routes<'c> {
         [0, 1]
             .map(|side| self.destinations.routes(side, alert).into_iter().filter(|route| count(side, route)).collect())
@@ -87,7 +88,7 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Adds the alerts whose quickest pager is gone, or late.
+    /// Adds an effect for each of `alerts` whose quickest pager is gone, or is notified too late.
     pub fn add_paging(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let routes_of = |alert: &Labels| self.routes(alert, |side, route| self.pages(side, route));
         let mut known = HashMap::new();
@@ -107,7 +108,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// `routes` are those of an alert to all pagers.
+    /// Returns the effects by which paging gets worse: a lost pager, or else a delay. `routes` are an alert's old and
+    /// new routes to pagers.
     fn worse_pages(&self, routes: &Routes<'c>) -> Vec<Effect> {
         let lost = routes[0].iter().filter(|route| self.is_lost_pager(route, routes));
         let mut lost: Vec<_> = lost.map(|route| Effect::new(Weight::Pager, LOSES_PAGER, &route.receiver, "")).collect();
@@ -119,8 +121,8 @@ impl<'c> Comparison<'c> {
         self.times(QUICKEST_PAGER, routes).into_iter().filter(|effect| effect.weight == Weight::Worse).collect()
     }
 
-    /// Whether the pager of an old route is gone, and nobody stands in at an hour at which it was the quickest. An
-    /// escalation does not stand in, however soon it follows.
+    /// Whether the pager of the old `route` is gone, and no other pager replaces it at some time at which it was the
+    /// quickest. An existing escalation with a longer `group_wait` is no replacement, however soon it follows.
     fn is_lost_pager(&self, route: &Route, [old, new]: &Routes<'c>) -> bool {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let is_same_pager = |before: &Route, after: &Route| !pagers(0, before).is_disjoint(&pagers(1, after));
@@ -140,8 +142,9 @@ impl<'c> Comparison<'c> {
         before.gap(before.open(&[route]).as_deref(), covered.as_deref()).is_some()
     }
 
-    /// The pagers that the receiver of an old route has lost, if it keeps others and gains none. Nothing tells which of
-    /// its two webhooks wakes somebody, so the one that is left does not stand in.
+    /// Returns an effect for each pager integration that the receiver of the old `route` has lost, if the receiver
+    /// keeps others and gains none. It is unknown which of two webhooks wakes somebody, so the remaining one is no
+    /// replacement.
     fn lost_integrations(&self, route: &Route, routes: &Routes<'c>) -> Vec<Effect> {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let own = pagers(0, route);
@@ -159,7 +162,7 @@ impl<'c> Comparison<'c> {
         gone.map(|outlet| Effect::new(Weight::Pager, LOSES_PAGER, &outlet.name(), "")).collect()
     }
 
-    /// What timers and time intervals change for all alerts with these routes.
+    /// Returns the effects of changed timers and time intervals, which are the same for all alerts with these `routes`.
     fn times(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
         [self.timers(receiver, routes), self.hours(receiver, routes)].concat()
     }
@@ -179,7 +182,7 @@ impl<'c> Comparison<'c> {
         for (side, words) in ["no longer routed to ", "now routed to "].into_iter().enumerate() {
             let other_config = self.configs[1 - side];
             for route in routes[side].iter().filter(|route| !notifies(self.configs[side], route)) {
-                // A silent receiver that the other file lacks may only have another name there.
+                // A receiver without integrations that the other file lacks may only have another name there.
                 let may_be_renamed = other_config.receiver(&route.receiver).is_none();
                 let has_counterpart = routes[1 - side].iter().any(|other| {
                     other.receiver == route.receiver || (may_be_renamed && !notifies(other_config, other))
@@ -192,7 +195,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Whether a destination loses the alert, gains it, or gets it from another place in the file.
+    /// Returns the effects if the destination `id` loses `alert`, gains it, or gets it through another receiver or list
+    /// index.
     fn outlets(&self, id: usize, routes: &Routes<'c>, alert: &Labels) -> Vec<Effect> {
         let [old, new] = self.destinations.outlets(id, routes);
         let Some(former) = old.first() else {
@@ -207,7 +211,8 @@ impl<'c> Comparison<'c> {
         moved.map(|outlet| self.moved(former, outlet)).collect()
     }
 
-    /// A further integration of a receiver is harmless.
+    /// Returns the effect for an integration that newly gets `alert`. It is harmless if the alert went to that receiver
+    /// before, or if the receiver had no integration.
     fn gained(&self, id: usize, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
         let old = self.configs[0];
         let was_routed = self.destinations.routes(0, alert).iter().any(|route| *route.receiver == *outlet.receiver);
@@ -218,7 +223,8 @@ impl<'c> Comparison<'c> {
         Effect::new(weight, "now sent to ", &outlet.name(), twin.unwrap_or_default()).apart()
     }
 
-    /// The notification log knows an integration by its receiver and its index.
+    /// Returns the effect for an integration whose receiver or index has changed. The notification log identifies an
+    /// integration by these two, so the reload may notify it again.
     fn moved(&self, old: &Outlet<'_>, new: &Outlet<'_>) -> Effect {
         if self.destinations.new_name(old.receiver) == Some(new.receiver) {
             let text = format!(" is the new name of {}; the reload notifies it again", old.receiver);
@@ -259,8 +265,10 @@ impl<'c> Comparison<'c> {
         found
     }
 
+    /// Returns an effect if changed grouping can delay `alert` by more than `--max-delay`.
+    ///
     /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an
-    /// alert may come later because it now shares a group with another one, or no longer does.
+    /// alert may come later because it now shares a group with another alert, or no longer does.
     fn grouping(
         &self,
         receiver: &str,
@@ -330,7 +338,7 @@ impl<'c> Comparison<'c> {
         worse.into_iter().chain(opened).collect()
     }
 
-    /// Adds what changes for `targets` while they fire together with `sources`.
+    /// Adds the effects of changed inhibition on `targets`, while they fire together with `sources`.
     pub fn add_inhibition(&self, effects: &mut Effects, targets: &[Labels], sources: &[Labels]) {
         let [old, new] =
             self.configs.map(|config| rehearsal::inhibitor(config, targets.iter().chain(sources), self.now));
@@ -364,8 +372,8 @@ impl<'c> Comparison<'c> {
     }
 }
 
-/// For each route of each file, an alert for each list of routes to the same destination that its alerts have in the
-/// other file.
+/// Example alerts for each route, by side and route id. There is one example for each distinct list of routes by which
+/// the route's alerts reach the same destination in the other configuration.
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
 
 fn members<'c, 'a>(alerts: &'a BTreeSet<Labels>, routes_of: impl Fn(&Labels) -> Vec<Routes<'c>>) -> Members<'c, 'a> {
@@ -385,12 +393,12 @@ fn ids<'c>(routes: &Routes<'c>) -> [Vec<&'c str>; 2] {
     routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect())
 }
 
-/// Each route, with 0 if it is of the old file and 1 if it is of the new one.
+/// Returns each of `routes` with its side: 0 for the old configuration, 1 for the new one.
 fn with_sides<'c>(routes: &Routes<'c>) -> impl Iterator<Item = (usize, &'c Route)> {
     routes.iter().enumerate().flat_map(|(side, routes)| routes.iter().map(move |route| (side, *route)))
 }
 
-/// Other alerts that may share a group with this one in only one of the files.
+/// Returns other alerts that may share a group with `alert` in only one of the two configurations.
 fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>) -> BTreeSet<Labels> {
     let grouped = routes.iter().flatten().flat_map(|route| &route.group_by).map(String::as_str);
     let mut others: BTreeSet<Labels> =
@@ -407,7 +415,7 @@ fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>
     others
 }
 
-/// How long the alert may wait on the quickest of its routes, if `other` fires already.
+/// Returns how long `alert` may wait on the quickest of its `routes` if `other` is firing already.
 fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
     let routes_of_other = router.targets(other);
     let shares_group = |route: &Route| {
@@ -418,7 +426,8 @@ fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Label
     waits.min().unwrap_or_default()
 }
 
-/// The notification log knows a group by its route's matchers and its labels.
+/// Returns an effect if the group key of `alert` changes. The notification log identifies a group by its route's
+/// matchers and its group labels, so the reload notifies the alert again.
 fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
     let is_known =
         |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));

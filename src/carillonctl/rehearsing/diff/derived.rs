@@ -1,7 +1,8 @@
-//! Makes up the alerts that show how two configurations differ.
+//! Generates example alerts that show how two configurations differ.
 //!
-//! For each route it searches an alert that gets there, and one that gets to no route of the other file that is as
-//! good. For each changed inhibition rule it searches pairs of alerts that only this rule inhibits.
+//! For each route it searches for an alert that reaches the route, and for one that reaches no equally good route in
+//! the other configuration. For each changed inhibition rule it searches for pairs of alerts that only this rule
+//! inhibits. The alerts that a route notifies of are called its *region*.
 
 use std::{
     cell::Cell,
@@ -22,26 +23,26 @@ use crate::{
     config::{Config, InhibitRule, Route},
 };
 
-/// Limit of alerts, and of pairs of them.
+/// The maximum number of generated alerts, and also of generated pairs for inhibition rules.
 const ALERTS_MAX: usize = 50_000;
 
 #[derive(Default)]
 pub struct Derived {
     pub alerts: BTreeSet<Labels>,
-    /// An alert that may be inhibited, and the one that may inhibit it.
+    /// Pairs of a target alert, and a source alert that may inhibit it.
     pub pairs: BTreeSet<(Labels, Labels)>,
-    /// A limit was reached, so a difference may be missing.
+    /// Whether a search or size limit was reached, so that a difference may have been missed.
     pub is_cut_short: bool,
-    /// A sentence for each label whose expressions could not be compared.
+    /// A message for each label whose regular expressions were too large to compare.
     pub incomparable: Vec<String>,
 }
 
-/// The alerts that a route notifies of.
+/// The alerts that a route notifies of: those in `matching` that are in none of `taken`.
 struct Way<'c> {
     route: &'c Route,
-    /// The alerts that match the route and those above it.
+    /// The alerts that match the route and all its ancestors.
     matching: Rc<Set>,
-    /// Those that an earlier route or a child takes away.
+    /// The sets of alerts that an earlier route or a child route takes instead.
     taken: Vec<Rc<Set>>,
 }
 
@@ -94,13 +95,14 @@ impl Derived {
     }
 }
 
-/// The old and the new ways whose routes `count`.
+/// Returns the old and the new `regions` for whose routes `count` is true.
 fn those<'w, 'c>(ways: &'w [Vec<Way<'c>>; 2], count: impl Fn(usize, &Route) -> bool) -> [Vec<&'w Way<'c>>; 2] {
     [0, 1].map(|side| ways[side].iter().filter(|way| count(side, way.route)).collect())
 }
 
-/// Lists of indexes into `others`, the ways of the other file: those to each of the route's destinations, those that
-/// also send it the end, and those to any pager.
+/// Returns the routes of the other configuration that could replace `route`, as lists of indexes into `others`. For
+/// each destination of `route`, one list has the routes to it, and one those that also send "resolved". If `route`
+/// leads to a pager, a further list has the routes to any pager.
 fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> BTreeSet<Vec<usize>> {
     let destinations = comparison.destinations;
     let indexes =
@@ -115,7 +117,7 @@ fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Com
         lists.insert(indexes(&|other| sends_end(other) == Some(true)));
     }
 
-    // A receiver without integrations has only its name.
+    // A receiver without integrations can only be recognised by its name.
     if lists.is_empty() {
         lists.insert(indexes(&|other| other.receiver == route.receiver));
     }
@@ -125,7 +127,8 @@ fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Com
     lists
 }
 
-/// The labels that a rule needs to be equal. They do not matter if both files have the same rules.
+/// Returns the labels in the `equal` lists of all inhibition rules, or nothing if both configurations have the same
+/// rules.
 fn compared_labels(configs: [&Config; 2]) -> BTreeSet<&str> {
     let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
     if rules().all(|rule| configs.iter().all(|config| has_rule(config, rule))) {
@@ -149,7 +152,8 @@ impl Way<'_> {
 }
 
 impl Search<'_> {
-    /// The ways of a route and of all below it. `before` is what earlier routes take.
+    /// Returns the regions of `route` and of all routes below it. `matching` has the alerts that match `route`, and
+    /// `before` the sets that earlier routes take.
     fn ways<'c>(&self, route: &'c Route, matching: &Rc<Set>, before: &[Rc<Set>]) -> Vec<Way<'c>> {
         let mut before: Vec<_> =
             before.iter().filter(|set| self.space.first(&set.and(matching)).is_some()).cloned().collect();
@@ -169,7 +173,8 @@ impl Search<'_> {
         all
     }
 
-    /// An alert of `within` that takes this way and none of `avoided`.
+    /// Searches `within` for an alert that is in `region` and in none of `avoided`. Returns `None` if there is none, or
+    /// if the search reaches its limit, which sets `gave_up`.
     fn find(&self, way: &Way<'_>, within: &Set, avoided: &[&Way<'_>]) -> Option<Set> {
         let mut open = vec![within.and(&way.matching)];
         for _ in 0..STEPS_MAX {
@@ -184,7 +189,7 @@ impl Search<'_> {
                 taken.chain(self.space.without(&set, &other.matching)).collect()
             });
 
-            // The obstacle with the fewest ways around it ends a hopeless search soonest.
+            // Splitting by the conflict that leaves the fewest subsets ends a hopeless search soonest.
             match outside.chain(around).min_by_key(Vec::len) {
                 Some(smaller) => open.extend(smaller),
                 None => return Some(alert),
@@ -195,7 +200,7 @@ impl Search<'_> {
         None
     }
 
-    /// An alert that takes the way, and one for each value that its route names.
+    /// Returns an example alert of `region`, and one more for each label value that its route's matchers name.
     fn examples(&self, way: &Way<'_>) -> Vec<Set> {
         let mut sets = vec![(*way.matching).clone()];
         for label in &self.space.labels {
@@ -206,7 +211,8 @@ impl Search<'_> {
         sets.iter().filter_map(|set| self.find(way, set, &[])).collect()
     }
 
-    /// For each respect, an alert of the way for which `others` have no equal way to the same destination.
+    /// Returns alerts of `region` that the other configuration does not send to the same destination in an equally good
+    /// way. There is a search for each aspect, such as timers, time intervals and grouping.
     fn differences(&self, way: &Way<'_>, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> Vec<Set> {
         let configs = [side, 1 - side].map(|side| comparison.configs[side]);
         let delay_max = comparison.delay_max;
@@ -244,12 +250,13 @@ impl Search<'_> {
         found
     }
 
-    /// For each old way, an alert that takes none of the new ones.
+    /// Returns for each `old` region an alert that is in none of the `new` regions, if there is such an alert.
     fn losses(&self, [old, new]: &[Vec<&Way<'_>>; 2]) -> Vec<Set> {
         old.iter().filter_map(|way| self.find(way, &way.matching, new)).collect()
     }
 
-    /// For each old way to a pager, alerts whose quickest it was, and that only other and slower pagers get now.
+    /// Returns alerts that have lost their quickest pager, and now reach at most other, slower pagers. `old` and `new`
+    /// are the regions of the routes to pagers.
     fn left_to_escalations(&self, [old, new]: &[Vec<&Way<'_>>; 2], comparison: &Comparison<'_>) -> Vec<Set> {
         let pagers = |side, way: &Way<'_>| comparison.pagers.of_receiver(side, &way.route.receiver);
 
@@ -272,12 +279,13 @@ impl Search<'_> {
         found
     }
 
-    /// For each way, an alert and a source that inhibits it by this rule, and by none of `others`.
+    /// Returns for each of `regions` a target alert and a source alert that inhibits it by `rule` but by none of
+    /// `others`, if there is such a pair.
     fn pairs(&self, rule: &InhibitRule, others: &[Rule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
         let space = &self.space;
         let rule = Rule::of(rule, space);
 
-        // One search settles a rule that is only reworded or narrowed.
+        // For a rule that is only reworded or narrowed, one search over all alerts is enough.
         if matches!(rule.find(space, others, &space.matching(&[]), &[]), Ok(None)) {
             return Vec::new();
         }

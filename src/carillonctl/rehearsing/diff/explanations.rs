@@ -1,12 +1,13 @@
-//! Says why a new inhibition costs a page, where the edit does not show it.
+//! Explains why a changed inhibition rule keeps an alert from its pager, in the cases where the edit does not make it
+//! obvious.
 
 use crate::{
     alert::{Labels, label_set},
     config::{Config, InhibitRule, Route},
 };
 
-/// A line if an old rule has spared `alert` only because both alerts match both of its sides, or else nothing. That is
-/// how a narrower rule can inhibit more.
+/// Returns a line of explanation if a rule of `old` spared `alert` only because `alert` and `source` both matched its
+/// source and its target. That is how a narrower rule can inhibit more. Otherwise returns an empty string.
 pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     let has_spared = |rule: &InhibitRule| {
         let match_both_sides = [alert, source].iter().all(|it| rule.source.matches(it) && rule.target.matches(it));
@@ -21,7 +22,8 @@ pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     )
 }
 
-/// A line that names the route by which the alert was paged, and the remedies if `diff` has made that alert up.
+/// Returns a line that names the `route` by which an alert reached a pager, with advice for the case that the alert is
+/// a generated one that never occurs.
 pub fn paging_route(old: &Config, route: &Route) -> String {
     let path = path_to(route, &old.route).unwrap_or_default();
     let matchers = if route.matchers.is_empty() { String::new() } else { format!(" {}", route.matchers.as_written()) };
@@ -31,7 +33,8 @@ pub fn paging_route(old: &Config, route: &Route) -> String {
     )
 }
 
-/// Such as `.routes[1].routes[0]`.
+/// Returns the path from the route `from` down to `wanted`, such as `.routes[1].routes[0]`, or `None` if `wanted` is
+/// not below it.
 fn path_to(wanted: &Route, from: &Route) -> Option<String> {
     if from.id == wanted.id {
         return Some(String::new());

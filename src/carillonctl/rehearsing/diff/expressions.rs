@@ -1,11 +1,13 @@
-//! The label values that only some of the regular expressions on a label match.
+//! Generates label values that tell regular expressions apart, because only some of the expressions on that label match
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{alert::matcher::Matcher, go::re2};
 
-/// For each label, values that tell its matchers apart, and for a label that is `compared` between two alerts a second
-/// one like each of them. The second part names the changed expressions that are too large.
+/// Returns for each label the values that tell its old and new matchers apart. A label in `compared`, which inhibition
+/// rules need to be equal, gets a second value of each kind. Also returns a message for each label whose expressions
+/// are too large to compare.
 pub fn values<'c>(
     sides: &[Vec<&'c Matcher>; 2],
     compared: &BTreeSet<&str>,
@@ -30,7 +32,7 @@ pub fn values<'c>(
     (all, incomparable)
 }
 
-/// Values that tell the old and new patterns of one label apart. `None` if the patterns are too large.
+/// Returns values that tell the `old` and `new` patterns of one label apart, or `None` if the patterns are too large.
 fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<String>> {
     let all = Vec::from_iter(old.union(new).map(String::as_str));
     if let Some(values) = re2::distinguishing(&all) {
@@ -44,7 +46,7 @@ fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<
     beside_kept.or_else(|| re2::distinguishing(&changed))
 }
 
-/// Further values that match the same patterns as one of `values`.
+/// Returns values that are not in `values`, but match the same patterns as one of them.
 fn others_like(values: &[String], mut old: BTreeSet<String>, mut new: BTreeSet<String>) -> Vec<String> {
     let known = Vec::from_iter(values.iter().map(|value| regex::escape(value))).join("|");
     old.insert(known.clone());

@@ -1,4 +1,5 @@
-//! Finds the receivers that lose their fallback. For that, `NotificationUndelivered` is compared as Carillon raises it.
+//! Finds the receivers that lose their fallback, which is the route that gets `NotificationUndelivered` when their
+//! notifications fail. To do so, `diff` compares that alert with the labels that Carillon would give it.
 
 use std::{collections::BTreeSet, mem};
 
@@ -16,12 +17,12 @@ use crate::{
 };
 
 const ID: &str = "example";
-/// All labels of the alert.
+/// The names of all labels that a `NotificationUndelivered` alert has.
 const LABELS: [&str; 5] = ["alert", "alertname", "integration", "receiver", UNDELIVERED_ID];
 
 pub struct Fallbacks<'c> {
     destinations: &'c Destinations<'c>,
-    /// The integrations that a fallback can watch, in the old and the new file.
+    /// The integrations whose failures a fallback route could report, in the old and in the new configuration.
     possible: [BTreeSet<Watched>; 2],
 }
 
@@ -31,13 +32,15 @@ impl<'c> Fallbacks<'c> {
         Fallbacks { destinations, possible }
     }
 
-    /// A `NotificationUndelivered` for each integration of the new file that has a fallback in either file.
+    /// Returns a `NotificationUndelivered` alert for each integration of the new configuration that has a fallback
+    /// route in either configuration.
     pub fn alerts(&self) -> BTreeSet<Labels> {
         let has_fallback = |alarm: &Labels| (0..2).any(|side| !self.destinations.routes(side, alarm).is_empty());
         self.possible[1].iter().map(alarm_of).filter(has_fallback).collect()
     }
 
-    /// Completes the derived alerts named `NotificationUndelivered`, and drops those that Carillon cannot raise.
+    /// Adds the missing labels to the generated `NotificationUndelivered` alerts in `derived`, and drops those that
+    /// Carillon could never raise.
     pub fn correct(&self, derived: &mut Derived) {
         let as_raised = |alert: Labels| {
             if alert.get("alertname") != Some(UNDELIVERED_ALERT) {
@@ -57,7 +60,8 @@ impl<'c> Fallbacks<'c> {
         derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
     }
 
-    /// Adds the alerts whose watched integration is gone from the file, and whose new integration has no fallback.
+    /// Adds an effect for each of `alerts` that went to an integration with a fallback route, if that integration is
+    /// gone and its replacement has no fallback.
     pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let is_watched = |side: usize, one: &Watched| !self.destinations.routes(side, &alarm_of(one)).is_empty();
         let [before, after] = &self.possible;

@@ -1,5 +1,5 @@
-//! When time intervals let a route notify: for each minute of the coming week, and each quarter hour of the year after
-//! it.
+//! Works out when time intervals let a route notify. Time is sampled at each minute of the coming week, and at each
+//! quarter hour of the year after it.
 
 use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
@@ -15,17 +15,17 @@ use crate::{
 const WEEK: usize = 7 * 24 * 60;
 const MOMENTS: usize = WEEK + 366 * 24 * 4;
 
-/// For each moment, whether a route may notify.
+/// Whether a route may notify, for each sampled time.
 type Open = Rc<[bool]>;
 
 pub struct Hours<'c> {
     config: &'c Config,
     start: Time,
-    /// By the names of the mute intervals and of the active ones.
+    /// A cache of the results, by the names of a route's mute and active time intervals.
     known: RefCell<HashMap<[Vec<String>; 2], Open>>,
 }
 
-/// The time in which one configuration notifies and the other does not.
+/// A summary of the times at which one configuration notifies and the other does not.
 pub struct Gap {
     pub first: Time,
     pub minutes_in_week: usize,
@@ -37,12 +37,13 @@ impl<'c> Hours<'c> {
         Hours { config, start: now.duration_trunc(TimeDelta::hours(1)).unwrap_or(now), known: RefCell::default() }
     }
 
-    /// `None` if one of the routes may always notify.
+    /// Returns when each of `routes` may notify, or `None` if one of them has no time intervals and so may always
+    /// notify.
     pub fn open(&self, routes: &[&Route]) -> Option<Vec<Open>> {
         routes.iter().map(|route| self.of_route(route)).collect()
     }
 
-    /// Whether the route may notify at some moment.
+    /// Whether the time intervals of `route` ever let it notify.
     pub fn is_ever_open(&self, route: &Route) -> bool {
         self.of_route(route).is_none_or(|open| open.contains(&true))
     }
@@ -59,9 +60,10 @@ impl<'c> Hours<'c> {
         Some(Rc::clone(self.known.borrow_mut().entry(names).or_insert_with(all)))
     }
 
-    /// Where `before` is open and `after` is not.
+    /// Returns the times at which one of the routes `before` may notify and none of `after` may, or `None` if there are
+    /// none. An argument that is `None` means "always".
     pub fn gap(&self, before: Option<&[Open]>, after: Option<&[Open]>) -> Option<Gap> {
-        // Routes that may always notify leave no gap.
+        // If a route in `after` may always notify, there is no gap.
         let after = after?;
 
         let is_open = |routes: &[Open], at: usize| routes.iter().any(|open| open[at]);
@@ -81,7 +83,7 @@ fn moment(start: Time, index: usize) -> Time {
     start + TimeDelta::minutes(i64::try_from(minutes).unwrap_or_default())
 }
 
-/// The mute intervals of a route, and its active ones.
+/// Returns the mute time intervals and the active time intervals of `route`.
 pub fn intervals_of<'c>(config: &'c Config, route: &Route) -> [Vec<&'c TimeInterval>; 2] {
     let named =
         |names: &Vec<String>| names.iter().filter_map(|name| Some(&**config.time_intervals.get(name)?)).collect();

@@ -1,25 +1,27 @@
-//! Searches two alerts of which the second inhibits the first by a given rule, and by no rule of the other file.
+//! Searches for a target and a source alert such that a given rule inhibits the target, and no rule of the other
+//! configuration does.
 
 use std::{collections::BTreeSet, rc::Rc};
 
 use super::space::{STEPS_MAX, Set, Space};
 use crate::config::InhibitRule;
 
-/// An alert that may be inhibited, and the one that may inhibit it.
+/// A target alert, and a source alert that may inhibit it.
 pub type Pair = (Set, Set);
 
-/// The search has reached its limit, so there may be a pair.
+/// The error of a search that reached its step limit, so that a pair may exist although none was found.
 pub struct GaveUp;
 
-/// An inhibition rule in the terms of a [`Space`].
+/// An inhibition rule, with its matchers converted to sets of an [`AlertSpace`].
 pub struct Rule {
     target: Set,
     source: Set,
-    /// Indexes of labels.
+    /// The labels of the rule's `equal` list, as indexes into `AlertSpace::labels`.
     equal: BTreeSet<usize>,
 }
 
-/// Each target with each source, as far as they have the `same` and `different` values for these labels.
+/// A set of alert pairs: each of `targets` with each of `sources`, if the two agree in the labels `same` and differ in
+/// the labels `different`.
 #[derive(Clone)]
 struct Pairs {
     targets: Set,
@@ -38,8 +40,8 @@ impl Rule {
         }
     }
 
-    /// A pair that this rule inhibits and none of `others` does. Its target is `within` that set, and in none of
-    /// `taken`.
+    /// Searches for a pair of alerts that this rule inhibits and none of `others` does. The target must be in `within`
+    /// and in none of `taken`.
     pub fn find(
         &self,
         space: &Space<'_>,
@@ -59,7 +61,7 @@ impl Rule {
             let rules = others.iter().filter(|other| other.inhibits(space, &pair));
             let around_rules = rules.map(|other| other.spared(space, &pairs));
 
-            // The obstacle with the fewest ways around it ends a hopeless search soonest.
+            // Splitting by the conflict that leaves the fewest subsets ends a hopeless search soonest.
             match around_routes.chain(around_rules).min_by_key(Vec::len) {
                 Some(smaller) => open.extend(smaller.into_iter().rev()),
                 None => return Ok(Some(pair)),
@@ -77,7 +79,8 @@ impl Rule {
         matches && !both_match_both_sides && self.equal.iter().all(is_equal)
     }
 
-    /// The pairs that this rule inhibits. Two alerts that both match both sides do not inhibit each other.
+    /// Returns the pairs that this rule inhibits and whose target is in `within`. Two alerts that both match the rule's
+    /// source and target do not inhibit each other.
     fn inhibited(&self, space: &Space<'_>, within: &Set) -> Vec<Pairs> {
         let matching = Pairs {
             targets: self.target.and(within),
@@ -88,7 +91,7 @@ impl Rule {
         matching.outside(space, &self.source, &self.target)
     }
 
-    /// The parts of `pairs` that this rule does not inhibit: disjoint, and none of them empty.
+    /// Returns the subsets of `pairs` that this rule does not inhibit. They are disjoint and not empty.
     fn spared(&self, space: &Space<'_>, pairs: &Pairs) -> Vec<Pairs> {
         let mut parts = pairs.outside(space, &self.target, &self.source);
 
@@ -107,7 +110,7 @@ impl Rule {
 }
 
 impl Pairs {
-    /// `None` if there is no pair.
+    /// Returns one pair of this set, or `None` if the set is empty.
     fn first(&self, space: &Space<'_>) -> Option<Pair> {
         if !self.same.is_disjoint(&self.different) {
             return None;
@@ -130,12 +133,13 @@ impl Pairs {
         Some((space.first(&targets)?, space.first(&sources)?))
     }
 
-    /// Those whose target is among `targets`, and whose source is among `sources`.
+    /// Returns the subset of pairs whose target is in `targets` and whose source is in `sources`.
     fn inside(&self, targets: &Set, sources: &Set) -> Pairs {
         Pairs { targets: self.targets.and(targets), sources: self.sources.and(sources), ..self.clone() }
     }
 
-    /// All others, in parts that are disjoint and not empty.
+    /// Returns the pairs whose target is not in `targets` or whose source is not in `sources`, as disjoint, non-empty
+    /// subsets.
     fn outside(&self, space: &Space<'_>, targets: &Set, sources: &Set) -> Vec<Pairs> {
         let mut parts = Vec::new();
         for others in space.without(&self.targets, targets) {

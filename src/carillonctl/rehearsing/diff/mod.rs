@@ -1,4 +1,8 @@
-//! `diff`: who is notified of which alerts, and when, under two configurations.
+//! `diff`: shows how a new configuration changes who is notified of which alerts, and when.
+//!
+//! `sides` loads the two configurations, `derived` generates example alerts, and `compare` finds the effects on each
+//! alert. Pairs are arrays of two, and their index is called the *side*: 0 for the old configuration, 1 for the new
+//! one. A *pager* is an integration that wakes somebody.
 
 mod compare;
 mod derived;
@@ -84,24 +88,27 @@ pub struct DiffArgs {
     files: Vec<PathBuf>,
 }
 
-/// Alerts that are compared.
+/// A set of alerts to compare, with a description of where they come from.
 struct Source {
-    /// Where they come from, as the end of a sentence.
+    /// Where the alerts come from, worded to follow "Compared the alerts".
     origin: String,
     alerts: BTreeSet<Labels>,
 }
 
-/// What a comparison has found.
+/// The results of comparing two configurations.
 #[derive(Default)]
 struct Findings {
     effects: Effects,
     sources: Vec<Source>,
-    /// Why a difference may be missing.
+    /// The reasons why the comparison may have missed a difference.
     doubts: Vec<String>,
 }
 
+/// Compares two configurations, and prints the effects of the change.
+///
 /// # Errors
-/// A file or the server's answer is invalid; with `--exit-code` also if an alert goes elsewhere, or none was compared.
+/// A file or the server's response is invalid. With `--exit-code` or `--fail-on`, also if a change that they name is
+/// found, or if the comparison is incomplete.
 pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let wants_its_alerts = args.alerts.is_none() && context.is_given("alertmanager.url") && context.has_url();
     let needs_server = args.files.len() < 2 || wants_its_alerts;
@@ -170,7 +177,7 @@ fn pagers<'c>(args: &DiffArgs, destinations: &'c Destinations<'c>) -> Result<Pag
     Ok(pagers)
 }
 
-/// The lines that say which pagers were checked, and which were not.
+/// Returns the output lines that name the pagers that were checked, and those that `--pager` left out.
 fn pager_lines(pagers: &Pagers<'_>) -> String {
     let names = Vec::from_iter(pagers.names()).join(", ");
     let names = if names.is_empty() { "none is known; name yours with --add-pager" } else { &names };
@@ -184,7 +191,8 @@ fn pager_lines(pagers: &Pagers<'_>) -> String {
     lines
 }
 
-/// A gate must let the commit through that mends a broken file.
+/// Handles an old file that is broken with the error `old`: validates `new`, and reports that nothing was compared. A
+/// CI check must pass the commit that fixes a broken file.
 fn pass_mended(
     args: &DiffArgs,
     old: &CtlError,
@@ -252,7 +260,7 @@ impl Findings {
         })
     }
 
-    /// Adds alerts that fire together, and so may inhibit each other.
+    /// Adds real `alerts` from a file or a server. They are taken to fire together, so they may inhibit each other.
     fn add_given(&mut self, comparison: &Comparison<'_>, origin: String, alerts: Vec<Labels>) {
         comparison.add_inhibition(&mut self.effects, &alerts, &[]);
 
@@ -281,7 +289,8 @@ impl Findings {
     }
 }
 
-/// Fails as `--exit-code` and `--fail-on` ask. Without them a doubt is only a warning.
+/// Returns the error that `--exit-code` or `--fail-on` calls for. `caveat` says why the comparison is incomplete, and
+/// is only a warning without these flags.
 fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<(), CtlError> {
     let failing = effects.failing().count();
     if args.exit_code && failing > 0 {
@@ -303,7 +312,7 @@ fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<()
     Ok(())
 }
 
-/// All alerts of the server, muted ones included, since they may be notified of later.
+/// Fetches the labels of all the server's alerts. Muted alerts are included, since they may be notified later.
 async fn active(server: &Server) -> Result<Vec<Labels>, CtlError> {
     let alerts = server.alerts(&AlertFilter::all()).await?;
     Ok(alerts.iter().map(|alert| parse::labels(&alert.value.labels)).collect())
@@ -322,8 +331,8 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
-/// For each receiver, the keys that differ in destinations that both configurations have, and the route labels that
-/// differ for one of the alerts.
+/// Returns the changed settings of each receiver: the keys that differ in integrations that both configurations have,
+/// and the route labels that differ for one of `alerts`.
 fn changed_settings<'c>(
     destinations: &'c Destinations<'c>,
     alerts: &BTreeSet<Labels>,
@@ -353,14 +362,15 @@ fn changed_settings<'c>(
     changed
 }
 
-/// Only their names, because a label may hold a pager's key.
+/// Returns the names of the route labels that differ between the old and the new `routes`. Their values are never
+/// shown, because a label may hold a pager's API key.
 fn changed_labels<'c>(routes: &Routes<'c>) -> Vec<&'c str> {
     let [old, new] =
         routes.each_ref().map(|side| BTreeSet::from_iter(side.iter().copied().flat_map(Route::label_templates)));
     old.symmetric_difference(&new).map(|(name, _)| *name).collect()
 }
 
-/// The changed settings, and what was compared.
+/// Returns the last lines of the output: the changed settings, and the number of changed alerts from each source.
 fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sources: &[Source]) -> String {
     let mut equal: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for (receiver, keys) in settings {
@@ -383,7 +393,7 @@ fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sourc
     lines.iter().map(|line| wrapped(line, "    ")).collect()
 }
 
-/// The JSON of an alert that is notified differently.
+/// Returns the JSON with the old and new routes and the effects of `alert`, or `None` if nothing changes for it.
 fn changed(destinations: &Destinations<'_>, alert: &Labels, effects: &Effects) -> Option<Value> {
     let [old, new] = [0, 1].map(|side| shown_routes(destinations.routes(side, alert)));
     let own = || effects.0.get(alert).into_iter().flatten();
@@ -397,17 +407,17 @@ fn changed(destinations: &Destinations<'_>, alert: &Labels, effects: &Effects) -
     Some(json!({ "labels": alert, "old": old, "new": new, "elsewhere": elsewhere, "worse": worse, "effects": texts }))
 }
 
-/// One receiver of an alert, with grouping and intervals.
+/// One route of an alert in the JSON output: its receiver, grouping, timers and time intervals.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct ShownRoute {
     receiver: String,
     group_by: String,
     times: String,
-    /// Names of mute intervals, a semicolon, and names of active ones.
+    /// The names of the mute time intervals, a semicolon, and the names of the active time intervals.
     mutes: String,
 }
 
-/// Sorted, since the order of routes does not change what is sent.
+/// Converts `routes` for the JSON output. They are sorted, since their order does not change what is sent.
 fn shown_routes(routes: Vec<&Route>) -> Vec<ShownRoute> {
     let mut routes: Vec<ShownRoute> = routes.into_iter().map(shown_route).collect();
     routes.sort();

@@ -1,4 +1,4 @@
-//! Which destinations wake somebody.
+//! Decides which destinations are pagers, which means that they wake somebody.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +8,15 @@ use crate::{
     go::re2::{Anchored, RegexError},
 };
 
-/// A webhook or a mail may lead to a pager too, and only its receiver's name tells.
+/// Words in a receiver's name that mark its webhook or mail as a pager. Nothing else shows where these integrations
+/// lead.
 const PAGER_WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "oncall", "sms"];
-/// Or it leads to a chat, as in `oncall-slack`.
+/// Words in a receiver's name that mark its webhook or mail as a chat despite a pager word, as in `oncall-slack`.
 const CHAT_WORDS: [&str; 9] =
     ["chat", "channel", "slack", "teams", "msteams", "discord", "telegram", "mattermost", "matrix"];
 
-/// How likely an integration is to wake somebody. Within a receiver, only the likeliest count.
+/// How likely an integration is to wake somebody, in ascending order. Within a receiver, only the integrations of the
+/// highest rank can be pagers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     ChatOrTicket,
@@ -53,8 +55,8 @@ pub struct Pagers<'c> {
 }
 
 impl<'c> Pagers<'c> {
-    /// `chosen` is `--pager`, and `added` is `--add-pager`. A pager of one file is one in the other too, whatever its
-    /// name there.
+    /// Finds the pagers among `destinations`. `chosen` is `--pager`, and `added` is `--add-pager`. A destination that
+    /// is a pager in one configuration is a pager in both, whatever its name.
     pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Names>, added: &[Names]) -> Self {
         let configs = destinations.configs;
         let is_meant = |side: usize, outlet: &Outlet<'_>| {
@@ -73,7 +75,7 @@ impl<'c> Pagers<'c> {
         Pagers { destinations, ids }
     }
 
-    /// The ids of a receiver's destinations that are pagers.
+    /// Returns the ids of the destinations of `receiver` that are pagers.
     pub fn of_receiver(&self, side: usize, receiver: &str) -> BTreeSet<usize> {
         self.destinations.of_receiver(side, receiver).iter().copied().filter(|id| self.ids.contains(id)).collect()
     }
@@ -82,13 +84,13 @@ impl<'c> Pagers<'c> {
         self.destinations.of_receiver(side, receiver).iter().any(|id| self.ids.contains(id))
     }
 
-    /// Their receivers in both files.
+    /// Returns the names of the receivers that have a pager, in either configuration.
     pub fn names(&self) -> BTreeSet<&'c str> {
         let outlets = self.ids.iter().flat_map(|id| self.destinations.all[*id].iter().flatten());
         outlets.map(|outlet| outlet.receiver).collect()
     }
 
-    /// The receivers that would be pagers by default, and that `--pager` leaves out.
+    /// Returns the receivers that would be pagers by default, but that `--pager` leaves out.
     pub fn left_out(&self) -> BTreeSet<&'c str> {
         let mut defaults = Pagers::of(self.destinations, None, &[]);
         defaults.ids.retain(|id| !self.ids.contains(id));
@@ -101,7 +103,8 @@ fn ranks(config: &Config, receiver: &str) -> Vec<Rank> {
     integrations.map(|integration| Rank::of(integration.kind)).collect()
 }
 
-/// Whether its receiver has or had a likelier pager. A receiver that keeps only its chat is no pager any more.
+/// Whether a destination only accompanies a pager, because its receiver has or had an integration of a higher `Rank`.
+/// So a receiver that loses its pager and keeps its chat is no pager any more.
 fn is_mere_copy(configs: [&Config; 2], [old, new]: &Destination<'_>) -> bool {
     let is_outranked = |side: usize, outlet: &Outlet<'_>| {
         ranks(configs[side], outlet.receiver).into_iter().any(|rank| rank > Rank::of(outlet.integration.kind))

@@ -12,13 +12,14 @@ use crate::{
 };
 
 pub struct Sides {
-    /// An error if the old file is broken.
+    /// The old configuration, or the error if the old file is invalid.
     pub old: Result<Loaded, CtlError>,
     pub new: Loaded,
 }
 
 impl Sides {
-    /// With one file, the old configuration is the server's.
+    /// Loads the old and the new configuration from `files`. With only one file, the old configuration comes from
+    /// `server`.
     pub async fn load(
         files: &[PathBuf],
         old_extra_file: Option<&Path>,
@@ -37,7 +38,7 @@ impl Sides {
             ([new], Some(server)) => {
                 let mut old = loading::running(server, context).await?;
                 let new = loading::load(new, context)?;
-                // The server's template files are out of reach.
+                // The server's template files cannot be read from here, so those of the new file are used for both.
                 Arc::make_mut(&mut old.config).templates.clone_from(&new.config.templates);
 
                 Ok(Sides { old: Ok(old), new })
@@ -47,8 +48,9 @@ impl Sides {
     }
 }
 
-/// Whether the fault is in the old files, and not in the job that checks them. A job whose `git show` has left an empty
-/// file, or that lacks a variable, would otherwise pass every commit.
+/// Whether the old configuration at `path` is itself invalid, as opposed to a mistake in the CI job that checks it. An
+/// empty file from a failed `git show`, or a missing variable, does not count, since such a job would pass every
+/// commit.
 fn is_broken(path: &Path, extra_file: Option<&Path>, context: &Context) -> bool {
     let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
 

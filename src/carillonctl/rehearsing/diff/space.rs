@@ -1,7 +1,7 @@
-//! Sets of alerts, as far as matchers can tell them apart.
+//! Represents sets of alerts as bit sets, precisely enough for the matchers of two configurations.
 //!
-//! Each label has a list of values: those that matchers name, and some that none does. A [`Set`] allows some values of
-//! each label.
+//! Each label gets a finite list of values: the values that matchers name, and a few that none does. An [`AlertSet`]
+//! allows some values of each label, and contains every combination of them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -13,20 +13,21 @@ use crate::{
     go::re2,
 };
 
-/// Sets that one search may look at.
+/// The maximum number of sets that one search examines before it gives up.
 pub const STEPS_MAX: usize = 20_000;
 
-/// A bit for each value of each label.
+/// A set of alerts, with one bit for each value of each label that says whether the value is allowed.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Set(Vec<u64>);
 
 pub struct Label<'c> {
     pub name: &'c str,
-    /// The first is the one that examples should have.
+    /// The label's possible values. Example alerts get the first value that their set allows.
     values: Vec<String>,
     words: Range<usize>,
 }
 
+/// All alerts that can be made from the values of `labels`.
 pub struct Space<'c> {
     pub labels: Vec<Label<'c>>,
     everything: Set,
@@ -41,7 +42,7 @@ impl Set {
         self.0.iter().zip(&other.0).all(|(own, other)| own & !other == 0)
     }
 
-    /// The indexes of the label's values that the set allows.
+    /// Returns the indexes of the values of `label` that this set allows.
     pub fn values(&self, label: &Label<'_>) -> impl Iterator<Item = usize> {
         (0..label.values.len()).filter(|value| self.allows(label, *value))
     }
@@ -50,7 +51,7 @@ impl Set {
         self.0[label.words.start + value / 64] >> (value % 64) & 1 == 1
     }
 
-    /// The set with only those values of the label that are `wanted`.
+    /// Restricts the set to the values of `label` for whose index `wanted` is true.
     pub fn keep(mut self, label: &Label<'_>, wanted: impl Fn(usize) -> bool) -> Set {
         for value in (0..label.values.len()).filter(|value| !wanted(*value)) {
             self.0[label.words.start + value / 64] &= !(1 << (value % 64));
@@ -60,7 +61,7 @@ impl Set {
 }
 
 impl Label<'_> {
-    /// The indexes of the values that the matcher names.
+    /// Returns the indexes of this label's values that `matcher` names.
     pub fn named_by(&self, matcher: &Matcher) -> Vec<usize> {
         let named = if matcher.name() == self.name { named(matcher) } else { Vec::new() };
         named.iter().filter_map(|value| self.values.iter().position(|known| known == value)).collect()
@@ -68,8 +69,9 @@ impl Label<'_> {
 }
 
 impl<'c> Space<'c> {
-    /// `further` values are taken if no other value meets the same matchers. Of the labels that are `compared` between
-    /// two alerts, two such values are taken.
+    /// Builds the space of the labels and values that `matchers` name. A value from `further` is added only if no other
+    /// value satisfies the same matchers. The labels in `compared`, which inhibition rules need to be equal, may get
+    /// two such values.
     pub fn of(matchers: &[&'c Matcher], further: &BTreeMap<&str, Vec<String>>, compared: &BTreeSet<&'c str>) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             compared.iter().copied().chain(["alertname"]).map(|name| (name, Vec::new())).collect();
@@ -102,7 +104,7 @@ impl<'c> Space<'c> {
         set
     }
 
-    /// The set of one alert, which has the first allowed value of each label. `None` if the set is empty.
+    /// Returns one alert of `set`, as a set with only the first allowed value of each label. `None` if `set` is empty.
     pub fn first(&self, set: &Set) -> Option<Set> {
         let mut one = vec![0; set.0.len()];
         for label in &self.labels {
@@ -112,7 +114,7 @@ impl<'c> Space<'c> {
         Some(Set(one))
     }
 
-    /// Disjoint sets that together are `set` without `other`.
+    /// Returns the difference of `set` and `other`, as a list of disjoint sets.
     pub fn without(&self, set: &Set, other: &Set) -> Vec<Set> {
         let mut parts = Vec::new();
         let mut rest = set.clone();
@@ -134,8 +136,8 @@ impl<'c> Space<'c> {
         parts
     }
 
-    /// The labels of the set's first alert. No alert is without labels, so an empty one gets a label that no matcher
-    /// names.
+    /// Returns the labels of the first alert of `set`. An alert must have a label, so an empty result gets a label that
+    /// no matcher names.
     pub fn alert(&self, set: &Set) -> Labels {
         let pairs =
             self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));
@@ -152,8 +154,8 @@ impl<'c> Space<'c> {
     }
 }
 
-/// The values of one label, each once: that for examples, the `named` ones, some that no matcher names, and those of
-/// `further` until `alike_max` values meet the same matchers.
+/// Returns the distinct values for the label `name`: the default for examples, the `named` values, some of `further`,
+/// and a few that no matcher names. A value of `further` is skipped once `alike_max` values satisfy the same matchers.
 fn values_of(
     name: &str,
     named: Vec<String>,

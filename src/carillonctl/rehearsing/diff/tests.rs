@@ -2,7 +2,7 @@ use serde_json::json;
 
 use crate::carillonctl::testing::{ctl, example};
 
-/// `routing.yml` against itself with one edit, on derived alerts.
+/// Runs `diff --exit-code` on `routing.yml` and a copy in which `from` is replaced by `to`.
 fn edited(from: &str, to: &str) -> (String, bool) {
     let old = example("routing.yml");
     assert!(old.contains(from), "{from}");
@@ -205,7 +205,8 @@ fn diff(flags: &str, old: &str, new: &str) -> (String, bool) {
     ctl(&format!("diff {flags} DIR/old DIR/new"), &[("old", old), ("new", new)])
 }
 
-/// The chat gets all alerts. Each of `pages` has the keys of a route for critical ones.
+/// Returns a configuration in which a chat gets all alerts. Each of `pages` is the receiver and further keys of a route
+/// for critical alerts.
 fn paging(pages: &[&str]) -> String {
     let routes =
         pages.iter().map(|keys| format!("{{matchers: [severity=critical], continue: true, receiver: {keys}}}, "));
@@ -390,7 +391,8 @@ fn two_addresses_that_become_one_are_a_loss() {
     assert!(!passes && text.contains("webhook[0], at the same address as on-call webhook[1]"), "{text}");
 }
 
-/// Each rule is `SOURCE > TARGET > EQUAL`, with the items of these lists.
+/// Returns a configuration that routes the matchers `paged` to a pager. Each of `rules` is an inhibition rule, written
+/// as `SOURCE > TARGET > EQUAL`.
 fn inhibiting(paged: &str, rules: &[&str]) -> String {
     let rule = |text: &&str| {
         let [source, target, equal] = Vec::from_iter(text.split('>'))[..] else { panic!("{text}") };
@@ -495,7 +497,8 @@ fn a_new_inhibition_is_worse_with_or_without_a_pager() {
     }
 }
 
-/// Each receiver is `NAME TEAM HOOKS`. A hook is a letter, and as a capital it sends no end.
+/// Returns a configuration with these `receivers`, each written as `NAME TEAM HOOKS`. Each letter of `HOOKS` is a
+/// webhook, and a capital letter means `send_resolved: false`.
 fn with_hooks(receivers: &[&str]) -> String {
     let hook = |letter: char| json!({ "url": format!("http://x/{}", letter.to_lowercase()), "send_resolved": letter.is_lowercase() });
 

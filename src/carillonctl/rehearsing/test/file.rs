@@ -25,7 +25,7 @@ use crate::{
     net::settings::values::{MatcherList, PromDuration},
 };
 
-/// Monday, 3 January 2000, 12:00 UTC.
+/// The default start of a test, as a Unix time: Monday, 3 January 2000, 12:00 UTC.
 const START: i64 = 946_900_800;
 const DURATION: Duration = Duration::from_secs(3600);
 const DURATION_MAX: Duration = Duration::from_secs(31 * 86_400);
@@ -122,7 +122,8 @@ impl Test {
         self.expected_notifications.is_some() || self.alerts.iter().any(expects)
     }
 
-    /// Names that `config` does not have, each with its key below the test.
+    /// Returns the expected receivers and integrations that `config` does not have, each as a key within the test and
+    /// an error message.
     pub fn unknown_names(&self, config: &Config) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for (index, expected) in self.expected_notifications.iter().flatten().enumerate() {
@@ -179,7 +180,7 @@ impl Expected {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Start(Option<Time>);
 
-/// `30s`, or `0s..1m` with both ends included.
+/// The time at which a notification is expected: one offset such as `30s`, or an inclusive range such as `0s..1m`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Span {
     pub first: Duration,
@@ -189,11 +190,11 @@ pub struct Span {
 #[derive(Clone, Debug)]
 pub enum Alerts {
     Count(u64),
-    /// Each is a part of the labels of another alert.
+    /// One label set for each expected alert. Each set must be a subset of the labels of a different alert.
     Sets(Vec<Pairs>),
 }
 
-/// A list, or one text.
+/// A list of strings, which a test file may also give as a single string.
 #[derive(Clone, Debug, Default)]
 pub struct Texts(pub Vec<String>);
 
@@ -276,7 +277,7 @@ impl Decode for Texts {
     }
 }
 
-/// `structure!` wants it, but a test file is never written back.
+/// Implements `Dump` as a stub. `structure!` requires that trait, but a test file is never written back.
 macro_rules! no_dump {
     ($($type:ty),*) => {$(
         impl Dump for $type {
@@ -293,15 +294,17 @@ macro_rules! no_dump {
 
 no_dump!(Start, Span, Alerts, Texts);
 
-/// A file, with the lines of its keys.
+/// A parsed test file, with the line numbers of its keys.
 pub struct Read {
     pub file: File,
     places: Vec<Place>,
 }
 
 impl Read {
+    /// Parses and validates `text`, one document of a test file.
+    ///
     /// # Errors
-    /// All mistakes, in the order of their lines.
+    /// The document is invalid. The notes list all mistakes, sorted by line.
     pub fn of(text: &str, mode: ParseMode) -> Result<Self, Vec<Note>> {
         let tree = Tree::parse(text).map_err(|error| explain(&error.into(), &[]))?;
         let mut decoder = Decoder::new(&tree, Context { dir: Path::new(""), option: &mode });
@@ -323,7 +326,8 @@ impl Read {
         Err(explain(&ConfigError::Invalid { message: String::new(), faults: decoder.faults }, &places))
     }
 
-    /// A mistake at `key` of the test with this index; with an empty key, of the test itself.
+    /// Returns a note with the message `what`, located at `key` of the test with the index `test`. An empty `key` means
+    /// the test itself.
     pub fn note(&self, test: usize, key: &str, what: String) -> Note {
         let path = format!("tests[{test}]{}{key}", if key.is_empty() { "" } else { "." });
         Note { line: line_of(&self.places, &path), path, what, ..Note::default() }

@@ -1,4 +1,4 @@
-//! Rehearses one test, and says where the outcome is not what it expects.
+//! Runs one test in virtual time, and describes where the outcome differs from the expectations.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -33,16 +33,17 @@ use crate::{
 };
 
 const NOTIFICATIONS_MAX: usize = 20_000;
-/// A longer timeline shows only the lines around the differences.
+/// The maximum number of lines shown of a failed test's timeline. Of a longer timeline, only the lines around the
+/// differences are shown.
 const LINES_MAX: usize = 40;
 
-/// What a test's rehearsal led to.
+/// The outcome of running a test: the notifications, and the reasons why alerts were muted.
 pub struct Played {
     pub got: Vec<Got>,
     reasons: BTreeSet<Line>,
 }
 
-/// Keys below the test, and what is wrong there.
+/// The errors in a test's definition, each as a key within the test and a message.
 pub type Mistakes = Vec<(String, String)>;
 
 pub async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdict, Mistakes> {
@@ -74,7 +75,7 @@ pub async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Ve
     Ok(if text.is_empty() { Verdict::Passed } else { Verdict::Failed(text) })
 }
 
-/// A mistake that belongs to no key.
+/// Returns the error `what` as a mistake of the whole test, without a key.
 fn of_whole_test(what: impl ToString) -> Mistakes {
     vec![(String::new(), what.to_string())]
 }
@@ -82,7 +83,7 @@ fn of_whole_test(what: impl ToString) -> Mistakes {
 fn script(test: &Test) -> Script {
     let start = test.start();
     let end = test.start() + delta(test.duration());
-    // What lies after the end does not happen, and may be too far away for a time.
+    // Offsets far beyond the test's end are capped. They have no effect, and could overflow a `Time`.
     let at =
         |offset: PromDuration| start + delta(offset.0.min(test.duration() * 2 + std::time::Duration::from_secs(2)));
 
@@ -104,7 +105,7 @@ fn script(test: &Test) -> Script {
     Script { start, end, firings, silences, silences_send_resolved: test.silences_send_resolved, time_limit: None }
 }
 
-/// A line for each `expected_receivers` and `expected_inhibited` that does not hold.
+/// Checks `expected_receivers` and `expected_inhibited` of each alert, and returns a line for each mismatch.
 fn routing(test: &Test, loaded: &Loaded) -> String {
     let firings = script(test).firings;
     let router = Router::new(&loaded.config.route);
@@ -164,8 +165,8 @@ pub fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, M
     }
 }
 
-/// Builds the messages, and keeps those that an expectation is about. Returns a line for each reason why some cannot be
-/// built.
+/// Renders the messages of `all`, and stores those whose text the test checks with `contains`. Returns a line for each
+/// distinct error of a message that cannot be built.
 async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
     let renderer = Renderer::of(loaded)?;

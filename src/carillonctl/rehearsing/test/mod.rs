@@ -1,4 +1,4 @@
-//! `test`: rehearses the tests of a file, and compares what is sent with what they expect.
+//! `test`: runs unit tests of a configuration in virtual time, and compares the notifications with the expected ones.
 
 mod file;
 mod judge;
@@ -63,6 +63,8 @@ struct Document {
     loaded: Loaded,
 }
 
+/// Runs the tests of all files, and prints the results.
+///
 /// # Errors
 /// A test fails, or cannot be run.
 pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -86,7 +88,7 @@ pub async fn run(args: &TestArgs, context: &Context, out: &mut dyn Write) -> Res
     conclude(&suites, as_json, args, out)
 }
 
-/// A file that cannot be read counts as one test with an error.
+/// Runs the tests of the file at `path`. A file that cannot be read counts as one test with an error.
 async fn run_file(
     path: &Path,
     file: &str,
@@ -149,7 +151,8 @@ fn text_of(notes: &[Note], file: &str) -> String {
     notes.iter().map(|note| note.text(file)).collect::<Vec<_>>().join("\n")
 }
 
-/// The documents of a test file. One without a `config_file` has that of the document before it.
+/// Reads the YAML documents of a test file, and loads their configurations. A document without `config_file` uses that
+/// of the previous document.
 fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>, String> {
     let mut bytes = Vec::new();
     let size = fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));

@@ -22,6 +22,6 @@ pub struct Case {
 pub enum Verdict {
     Passed,
     Failed(String),
-    /// The test or its configuration is wrong.
+    /// The test could not be run, because its definition or its configuration is invalid.
     Error(String),
 }

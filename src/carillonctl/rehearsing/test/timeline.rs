@@ -1,4 +1,4 @@
-//! Compares what was sent with what was expected, and writes both as lines in the order of time.
+//! Compares the notifications of a test with the expected ones, and lists both as the lines of a timeline.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -17,7 +17,7 @@ use crate::{
     history::decision_log::{Decision, Muted, Status},
 };
 
-/// A notification, rendered if an expectation is about its text.
+/// A notification that was sent during a test. Its message is rendered only if the test checks the text.
 pub struct Got {
     pub sent: Sent,
     pub rendered: Option<Result<Rendered, String>>,
@@ -28,7 +28,7 @@ pub enum Mark {
     Missing,
     Unexpected,
     Agrees,
-    /// Why something was not sent.
+    /// The line explains why alerts were not sent.
     Reason,
 }
 
@@ -42,7 +42,8 @@ pub struct Line {
     pub remark: String,
 }
 
-/// One notification, or those of one flush to all integrations of a receiver.
+/// What an expectation is matched against: one notification, or all notifications of one flush to a receiver's
+/// integrations.
 pub struct Item<'g> {
     pub at: Duration,
     pub receiver: &'g str,
@@ -64,7 +65,7 @@ impl<'g> Item<'g> {
         Some(Item { at: offset(start, first.now), receiver: &first.receiver, firing, resolved, got })
     }
 
-    /// The flushes, in the order of time.
+    /// Groups the notifications `all` into one item per flush, sorted by time.
     pub fn flushes(start: Time, all: impl IntoIterator<Item = &'g Got>) -> Vec<Self> {
         let mut flushes: BTreeMap<_, Vec<&Got>> = BTreeMap::new();
         for got in all {
@@ -87,7 +88,7 @@ impl<'g> Item<'g> {
             && has(&self.resolved, &expected.resolved)
     }
 
-    /// Why the texts are not as expected.
+    /// Returns why the messages lack a text that `expected.contains` asks for, or `None` if they have all these texts.
     fn lacks(&self, expected: &Expected) -> Option<String> {
         let rendered = || self.got.iter().filter_map(|got| got.rendered.as_ref());
         let lacking = expected.contains.0.iter().find(|text| !rendered().flatten().any(|each| each.contains(text)))?;
@@ -129,7 +130,7 @@ fn counts(firing: usize, resolved: usize) -> String {
     parts.map(|(word, count)| format!("{word} {count}")).collect::<Vec<_>>().join(", ")
 }
 
-/// The first label set, and how many others there are.
+/// Formats the first label set of `all`, followed by the number of the others.
 fn some<'l>(mut all: impl Iterator<Item = &'l Labels>) -> String {
     let first = all.next().map(label_set).unwrap_or_default();
     match all.count() {
@@ -149,7 +150,8 @@ fn has(alerts: &BTreeSet<&Labels>, expected: &Alerts) -> bool {
     partners.iter().all(Option::is_some)
 }
 
-/// For each of `left` another one of `right` that fits it, for as many as possible.
+/// Finds a maximum bipartite matching under `fits`. Returns for each of `left` the index of its partner in `right`, if
+/// it has one.
 fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Option<usize>> {
     let choices: Vec<Vec<usize>> =
         left.iter().map(|l| (0..right.len()).filter(|r| fits(l, &right[*r])).collect()).collect();
@@ -157,7 +159,7 @@ fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Opt
     let mut of_right = vec![None; right.len()];
 
     for start in 0..left.len() {
-        // Looks for a chain of changes of partner that ends at a free one.
+        // Search breadth-first for an augmenting path, which ends at an unmatched element of `right`.
         let mut queue = VecDeque::from([start]);
         let mut reached_from = BTreeMap::new();
         let mut free = None;
@@ -177,7 +179,7 @@ fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Opt
             }
         }
 
-        // Goes back along the chain, and gives each one its new partner.
+        // Walk back along the path, and give each element its new partner.
         while let Some(r) = free
             && let Some(&l) = reached_from.get(&r)
         {
@@ -189,7 +191,7 @@ fn pair<L, R>(left: &[L], right: &[R], fits: impl Fn(&L, &R) -> bool) -> Vec<Opt
     of_left
 }
 
-/// A line for each expectation and for each notification without one.
+/// Returns a timeline line for each of `expected`, met or not, and for each unexpected notification in `got`.
 pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
     let (of_integrations, of_flushes): (Vec<_>, Vec<_>) = expected.iter().partition(|each| each.integration.is_some());
 
@@ -204,7 +206,7 @@ pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
     lines
 }
 
-/// Adds a line for each expectation, and returns the items that none has taken.
+/// Matches `expected` against `items`, and adds a line to `lines` for each expectation. Returns the unmatched items.
 fn take<'g>(expected: &[&Expected], items: Vec<Item<'g>>, lines: &mut Vec<Line>) -> Vec<Item<'g>> {
     let partners =
         pair(expected, &items, |expected, item| item.fits_but_for_text(expected) && item.lacks(expected).is_none());
@@ -242,7 +244,7 @@ fn missing(expected: &Expected, lack: Option<String>) -> Line {
     }
 }
 
-/// A line for each reason for which firing alerts were left out.
+/// Returns a timeline line for each reason why the flush in `decision` muted firing alerts.
 pub fn reasons(start: Time, decision: &Decision) -> Vec<Line> {
     let mut reasons: BTreeMap<String, Vec<&Labels>> = BTreeMap::new();
     for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing && !alert.notified) {
