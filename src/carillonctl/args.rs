@@ -1,8 +1,8 @@
 //! Declares the subcommands and flags: amtool's, and additional ones. Their doc comments are the help texts.
 //! `check-config` and the commands in `rehearsing` and `past` declare their own flags.
 //!
-//! How a line is read is in `command_line`. It also gives each boolean flag a counterpart `--no-…`, and lets it take a
-//! value, so that a configuration file can set it.
+//! `command_line` does the parsing. It also gives each boolean flag a counterpart `--no-…`, and lets the flag take a
+//! value, so that a settings file can set it.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -405,7 +405,7 @@ pub enum Shell {
     Fish,
 }
 
-/// A Go duration, with days and weeks too. A negative one becomes zero.
+/// Parses a Go duration that may also have days and weeks. A negative duration becomes zero.
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let parsed = parse_flag_duration(text).map_err(|error| error.to_string())?;
     Ok(parsed.to_std().unwrap_or_default())
@@ -415,7 +415,7 @@ fn count(text: &str) -> Result<usize, String> {
     text.parse().map_err(|_| format!("strconv.ParseFloat: parsing \"{text}\": invalid syntax"))
 }
 
-/// A file that must be there; pipes and devices are files too.
+/// Parses the path of a file that must exist. Pipes and devices are accepted, directories are not.
 pub(super) fn existing_file(text: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(text);
     match path.metadata() {

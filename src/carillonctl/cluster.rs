@@ -4,6 +4,8 @@ use std::{cmp::Ordering, io::Write, net::SocketAddr};
 
 use super::{args::Output, context::Context, error::CtlError, model::Cluster, output, table::Table};
 
+/// Prints the node's name and cluster status, and with `-o extended` its peers.
+///
 /// # Errors
 /// The request to the server fails.
 pub async fn show(context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {

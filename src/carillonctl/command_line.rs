@@ -1,9 +1,9 @@
-//! Reads a command line as amtool does, and returns a [`Cli`].
+//! Parses a command line as amtool does, and returns a [`Cli`].
 //!
 //! clap does not know some of amtool's rules: a group of commands may have a default (`alert` is `alert query`),
-//! boolean flags have a counterpart `--no-…`, configuration files set defaults of flags, and `@file` stands for the
-//! lines of a file. Therefore [`Walk`] goes along the arguments first and writes out all of this, so that clap gets a
-//! plain, complete line. Completion uses the same walk to find what could come next.
+//! boolean flags have a counterpart `--no-…`, settings files give flags default values, and `@file` stands for the
+//! lines of a file. All of these are made explicit first, mostly by [`ArgScanner`], so that clap gets a plain, complete
+//! command line. Shell completion uses the same scanner to find what could come next.
 
 use std::collections::BTreeMap;
 
@@ -21,19 +21,19 @@ use super::{
 /// Boolean flags that are true by default.
 const TRUE_BY_DEFAULT: [&str; 2] = ["version-check", "require-comment"];
 
-/// What the program has to do.
+/// The result of parsing a command line: a command to run, or a text to print.
 #[derive(Debug)]
 pub enum Action {
     Run(Box<Cli>),
-    /// Text for standard output; exit status 0.
+    /// Print this text, such as a help page, on standard output, and exit with status 0.
     Print(String),
 }
 
-/// Reads the arguments, the program's name not included. `load` returns the defaults of flags; it is called only if a
-/// command is to run.
+/// Parses `args`, which exclude the program's name. `load` returns the default values of flags from the settings files,
+/// and is called only if a command is going to run.
 ///
 /// # Errors
-/// The command line is wrong, or a file of defaults is.
+/// The command line or a settings file is invalid.
 pub fn read(
     args: impl IntoIterator<Item = String>,
     load: impl FnOnce() -> Result<BTreeMap<String, String>, settings::SettingsError>,
@@ -67,14 +67,14 @@ pub fn read(
     Ok(Action::Run(Box::new(cli)))
 }
 
-/// The command that a line is meant for, such as `silence add`, also if the line is wrong.
+/// Returns the command that `args` select, such as `silence add`, even if the arguments are otherwise invalid.
 pub fn topic(args: &[String]) -> String {
     let tree = tree();
     let args = crate::config::server_flags::expand_files(args.iter().cloned()).unwrap_or_else(|_| args.to_vec());
     path(Walk::along(&tree, &args).topic()).to_owned()
 }
 
-/// The tree of commands for [`Walk`].
+/// Builds clap's tree of commands, adjusted to amtool's flag syntax.
 pub fn tree() -> clap::Command {
     let mut tree = let_booleans_take_values(Cli::command())
         .bin_name("carillonctl")
@@ -84,7 +84,7 @@ pub fn tree() -> clap::Command {
     tree
 }
 
-/// Lets boolean flags take a value behind an equals sign.
+/// Lets the boolean flags of `command` and its subcommands take a value, as in `--flag=false`.
 fn let_booleans_take_values(command: clap::Command) -> clap::Command {
     command
         .mut_args(|arg| let_boolean_take_value(hide_empty_default(arg)))
@@ -112,7 +112,8 @@ fn let_boolean_take_value(arg: clap::Arg) -> clap::Arg {
         .hide_possible_values(true)
 }
 
-/// The text of flags that only print something, wherever they stand.
+/// Returns the text to print if `args` is empty, or has a flag that only prints something, such as `--version`. Such a
+/// flag may stand anywhere before `--`.
 fn text_to_print(tree: &clap::Command, args: &[String]) -> Option<String> {
     if args.is_empty() {
         return Some(page::text(tree, tree));
@@ -134,12 +135,12 @@ fn text_to_print(tree: &clap::Command, args: &[String]) -> Option<String> {
     None
 }
 
-/// The text of `--version`: the version of amtool that this corresponds to, and Carillon's.
+/// Returns the text of `--version`: the version of amtool that this program corresponds to, and Carillon's version.
 pub fn version_text() -> String {
     crate::app::version_text().replacen("alertmanager", "amtool", 1)
 }
 
-/// amtool's text for an error of clap.
+/// Converts an error of clap to the message that amtool prints for the same mistake.
 fn amtool_error(error: &clap::Error) -> LineError {
     use clap::error::{ContextKind, ContextValue};
 
@@ -319,7 +320,7 @@ mod tests {
         assert!(top.contains("\n  carillonctl why ") && top.contains("--date.format <"), "{top}");
     }
 
-    /// The words that a shell makes of a line with single quotes.
+    /// Splits `line` into words as a shell would. Only single quotes are supported.
     fn shell_words(line: &str) -> Vec<String> {
         let mut words = vec![String::new()];
         let mut is_quoted = false;
@@ -348,7 +349,7 @@ mod tests {
         }
     }
 
-    /// The hint of a wrong line, or the one that a valid line has ready.
+    /// Returns the hint for an invalid `line`, or the `command_hint` of a valid one.
     fn hint(line: &str) -> Option<String> {
         match read(line.split(' ').map(str::to_owned), || Ok(BTreeMap::new())) {
             Ok(Action::Run(cli)) => cli.globals.command_hint,

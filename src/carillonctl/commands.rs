@@ -1,4 +1,4 @@
-//! The top of the tree of commands. The doc comments are the help texts.
+//! The top-level commands. Their doc comments are the help texts.
 
 use clap::{Parser, Subcommand};
 

@@ -1,4 +1,4 @@
-//! Shell completion, `--help-long` and `--help-man`: the texts that are made from the tree of commands.
+//! Shell completion, `--help-long` and `--help-man`, which are all generated from clap's tree of commands.
 
 use std::fmt::Write as _;
 
@@ -11,7 +11,7 @@ use super::{
     walk::{Walk, is_boolean},
 };
 
-/// The script calls the program for completions, so that it need not be updated with it.
+/// The completion script for bash. It asks the program for candidates, so it stays valid when commands or flags change.
 pub const BASH: &str = r#"_carillonctl_complete() {
     local word=${COMP_WORDS[COMP_CWORD]} words
     # A flag and its value are one word to us and three to the shell.
@@ -52,7 +52,7 @@ A flag or a file is wrong, a server does not answer, or a check fails. Standard 
 \fBcarillon\fR(1)
 "#;
 
-/// Candidates for the last of `args`, one a line. The shell drops those that do not match what is typed already.
+/// Returns the completions for the last of `args`, one per line. The shell filters them by what is typed already.
 pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
     let (last, before) = args.split_last().map_or(("", &[][..]), |(last, before)| (last.as_str(), before));
     let walk = Walk::along(tree, before);
@@ -81,7 +81,7 @@ fn values(arg: &clap::Arg) -> Vec<String> {
     arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect()
 }
 
-/// `--help-long`: every command with its flags.
+/// Returns the text of `--help-long`: the help pages of all commands.
 pub fn long_help(tree: &clap::Command) -> String {
     let mut text = page::text(tree, tree);
     for command in leaves(tree) {
@@ -91,7 +91,7 @@ pub fn long_help(tree: &clap::Command) -> String {
     text
 }
 
-/// `--help-man`: a troff page.
+/// Returns the text of `--help-man`: a man page in troff format.
 pub fn man_page(tree: &clap::Command) -> String {
     let mut text = format!(
         ".TH carillonctl 1\n.SH \"NAME\"\ncarillonctl \\- command-line tool for Carillon and Alertmanager\n\
@@ -115,7 +115,7 @@ pub fn man_page(tree: &clap::Command) -> String {
 
 fn example_lines(text: &mut String, command: &clap::Command) {
     for (purpose, line) in examples::of(command) {
-        // troff would print a curly quote, which a shell does not take.
+        // troff would print a curly quote, which a shell does not accept.
         let line = troff(line).replace('\'', "\\(aq");
         let _ = write!(text, ".PP\n{}:\n.IP\n.nf\ncarillonctl {line}\n.fi\n", troff(purpose));
     }

@@ -1,4 +1,4 @@
-//! The global flags and the clock, as each command gets them.
+//! The context that every command receives: the global flags and the clock.
 
 use super::{args::Globals, error::CtlError, server::Server, terminal};
 use crate::{
@@ -7,7 +7,7 @@ use crate::{
     config::{self, LoadOptions, server_flags::Features},
 };
 
-/// What every command works with.
+/// The global flags, the matcher parsing mode and the clock of one run of a command.
 pub struct Context {
     pub globals: Globals,
     pub mode: ParseMode,
@@ -34,17 +34,18 @@ impl Context {
         }
     }
 
-    /// Whether the flag is on the command line, and not only in a settings file.
+    /// Whether the flag with the long name `flag` is on the command line. A value in a settings file does not count.
     pub fn is_given(&self, flag: &str) -> bool {
         self.globals.given.iter().any(|given| given == flag)
     }
 
-    /// Whether the flag is on the command line or in a settings file.
+    /// Whether the flag with the long name `flag` is on the command line or in a settings file.
     pub fn is_set(&self, flag: &str) -> bool {
         self.is_given(flag) || self.globals.from_settings.iter().any(|set| set == flag)
     }
 
-    /// What is left of a `--timeout` on the command line. The default limits only requests.
+    /// Returns the remaining time of `--timeout`, or `None` if that flag is not on the command line. The default
+    /// timeout limits only requests, not local work.
     pub fn time_left(&self) -> Option<std::time::Duration> {
         if !self.is_given("timeout") {
             return None;
@@ -54,7 +55,8 @@ impl Context {
         Some(self.globals.timeout.saturating_sub(elapsed))
     }
 
-    /// For a query that has found nothing: says so if its first argument may have been meant as a command.
+    /// Prints a hint if the first of `arguments` was taken as an alertname but looks like a command, as in
+    /// `alert list`. Queries call this when they have found nothing.
     pub fn hint_at_command(&self, arguments: &[String]) {
         if let (Some(hint), Some(word)) = (&self.globals.command_hint, arguments.first()) {
             terminal::hint(&format!("{word:?} was taken as an alertname; {hint}"));

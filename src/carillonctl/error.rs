@@ -1,4 +1,5 @@
-//! Why a command failed. The texts are what the user sees, amtool's where it has the same failure.
+//! The errors of `carillonctl`. Their messages are shown to the user, and equal amtool's where amtool has the same
+//! error.
 
 use std::{io, path::PathBuf};
 
@@ -13,7 +14,7 @@ use crate::{
     template::TemplateError,
 };
 
-/// Why the command line or its files of defaults cannot be used.
+/// An invalid command line or settings file.
 #[derive(Debug, thiserror::Error)]
 pub enum LineError {
     #[error("{0}")]
@@ -72,7 +73,7 @@ pub enum CtlError {
     NoIds,
     #[error("comment required by config")]
     NoComment,
-    /// Of a silence.
+    /// The `--duration` of a silence cannot be parsed.
     #[error("{why}")]
     Duration { text: String, why: DurationError },
     #[error("silence duration must be greater than 0")]
@@ -109,13 +110,14 @@ pub enum CtlError {
     Data { path: PathBuf, source: serde_json::Error },
     #[error("cannot write: {0}")]
     Output(#[from] io::Error),
-    /// The failure is on standard output already.
+    /// The command has already printed its failure on standard output, so only the exit status is left to set.
     #[error("")]
     AlreadyPrinted,
 }
 
 impl CtlError {
-    /// What to try instead. It is no part of the message, which scripts may compare with amtool's.
+    /// Returns advice on how to fix the error, if there is any. The advice is kept out of the error's message, because
+    /// scripts may compare that message with amtool's.
     #[must_use]
     pub fn hint(&self) -> Option<String> {
         let text = match self {
@@ -139,7 +141,8 @@ impl CtlError {
 
 const DURATIONS: &str = "`--duration` takes whole numbers with units, the largest first, such as 90m, 1h30m or 2d.";
 
-/// Other flags take `1.5h` and `30m1h`, but a silence's duration does not.
+/// Returns the hint for an invalid silence duration. Other flags accept `1.5h` and `30m1h`, so for a `text` like these
+/// the hint suggests the valid spelling.
 fn duration_hint(text: &str) -> String {
     let meant = parse_flag_duration(text).ok().and_then(|meant| meant.to_std().ok());
     match meant.filter(|meant| meant.as_secs() > 0) {
@@ -148,7 +151,8 @@ fn duration_hint(text: &str) -> String {
     }
 }
 
-/// The example is the present in this machine's zone, so that only the hour is left to change.
+/// Returns the hint for an invalid time in `flag`. Its example is the current local time, so that the user only has to
+/// change the hour.
 fn time_hint(flag: &str) -> String {
     let now = Clock::system().now();
     let zone = FixedOffset::east_opt(local_seconds(now)).unwrap_or(Utc.fix());
@@ -161,7 +165,7 @@ fn time_hint(flag: &str) -> String {
 pub enum ServerError {
     #[error("{method} \"{url}\": {why}")]
     NoAnswer { method: &'static str, url: String, why: String },
-    /// `what` is the line that amtool prints.
+    /// The server answered with an error status. `what` is the line that amtool prints, and `asked` is the request.
     #[error("{what}\n{asked} answered {status}{body}")]
     Refused { what: String, asked: String, status: u16, body: String },
     #[error("GET {url}: this is no answer of an Alertmanager: {why}")]

@@ -1,12 +1,13 @@
 //! The command-line tool: amtool's commands, and some additional ones.
 //!
-//! `commands` and `args` declare the commands and flags, `command_line` reads a line with the defaults of `settings`
-//! into a [`Cli`], and [`run`] calls the module of the command with a `context`. Commands send requests through
-//! `server`, which returns the types of `model`, and print through `table` and `output`. Every failure ends as one
-//! [`CtlError`]. `help` has the pages of `--help`, and the suggestions after a mistake.
+//! `commands` and `args` declare the commands and flags. `command_line` parses the arguments into a [`Cli`], with the
+//! default values from `settings`, and [`run`] calls the command's module with a `context`. Commands send requests
+//! through `server`, which returns the types of `model`, and print through `table` and `output`. Every failure becomes
+//! a [`CtlError`]. `help` has the pages of `--help`, and the suggestions after a mistake.
 //!
-//! A running server is reached over its HTTP API only. The commands in `configuration` read files with the same modules
-//! as the server, those in `rehearsing` run its pipeline, and those in `past` are about what has happened.
+//! A running server is reached over its HTTP API only. The commands in `configuration` load files with the server's own
+//! code. The commands in `rehearsing` run the server's pipeline in virtual time without sending anything, which is
+//! called a rehearsal. The commands in `past` show past alerts and notifications.
 
 mod alert;
 mod args;
@@ -55,7 +56,8 @@ use self::{
     rehearsing::{diff, preview, test},
 };
 
-/// Runs the program with its arguments, the program's name not included. Error messages begin with `name`.
+/// Runs the program and returns its exit status. `arguments` excludes the program's name. Error messages begin with
+/// `name`.
 pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
@@ -66,7 +68,8 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
         Ok(Action::Run(mut cli)) => {
             command_hint.clone_from(&cli.globals.command_hint);
-            // Scripts for amtool may have a terminal too, as under `kubectl exec -t`.
+            // Under the name `amtool` the output never adapts to the terminal, since scripts may have one too, as under
+            // `kubectl exec -t`.
             cli.globals.columns = terminal::columns().filter(|_| name != "amtool");
             run(*cli, &mut out)
         }
@@ -97,7 +100,7 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
     }
 }
 
-/// Runs a command. Results go to `out`, warnings to standard error.
+/// Runs the parsed command. Results go to `out`, warnings to standard error.
 ///
 /// # Errors
 /// The command failed.
@@ -139,7 +142,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
     }
 }
 
-/// The program's name in messages: `amtool` if it was started under that name.
+/// Returns the program's name for messages: `amtool` if the path `program` has that file name, else `carillonctl`.
 #[must_use]
 pub fn name_called(program: Option<&str>) -> &'static str {
     let file = program.and_then(|program| program.rsplit('/').next());

@@ -1,5 +1,5 @@
-//! The server's answers, as far as commands use them. [`Item::raw`] keeps the original JSON, so that `-o json` also
-//! prints fields that are not known here.
+//! The types of the server's responses, with only the fields that commands use. [`Item::raw`] keeps the original JSON,
+//! so that `-o json` also prints all other fields.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::{
     template::gotime::Moment,
 };
 
-/// A value with the JSON that it was read from.
+/// A parsed value together with its original JSON.
 pub struct Item<T> {
     pub raw: Box<RawValue>,
     pub value: T,
@@ -26,7 +26,7 @@ impl<T: DeserializeOwned> Item<T> {
     }
 }
 
-/// A time with the offset that the server sent.
+/// An RFC 3339 time that keeps the UTC offset with which the server sent it.
 #[derive(Clone, Copy, Debug)]
 pub struct When(pub DateTime<FixedOffset>);
 
@@ -38,7 +38,7 @@ impl<'de> Deserialize<'de> for When {
 }
 
 impl When {
-    /// By a Go layout.
+    /// Formats the time with a Go layout, such as `2006-01-02 15:04:05 MST`.
     pub fn format(self, layout: &str) -> String {
         Moment::from_offset(self.0).format(layout)
     }
@@ -61,7 +61,7 @@ pub struct Alert {
 }
 
 impl Alert {
-    /// Empty if the alert does not have this label.
+    /// Returns the value of the label `name`, or an empty string if the alert lacks that label.
     pub fn label(&self, name: &str) -> &str {
         self.labels.get(name).map_or("", String::as_str)
     }
@@ -96,7 +96,8 @@ pub struct Silence {
     pub updated_at: When,
     #[serde(default)]
     pub created_by: String,
-    /// Who made the last change, and what it was. Only from Carillon, and only for a user with a name.
+    /// The user who last changed the silence; `update` says what the change was. Only Carillon sends these two fields,
+    /// and only if it knows the user's name.
     pub updated_by: Option<String>,
     pub update: Option<String>,
     #[serde(default)]
@@ -119,7 +120,7 @@ fn yes() -> bool {
 }
 
 impl SilenceMatcher {
-    /// The matcher as it is usually written. One that cannot be parsed is shown, too.
+    /// Formats the matcher as `name="value"` with its operator, even if its regular expression is invalid.
     pub fn text(&self) -> String {
         let op = MatchOp::from_flags(self.is_regex, self.is_equal);
         Matcher::new(op, self.name.as_str(), self.value.as_str())
@@ -142,13 +143,13 @@ pub struct Status {
 pub struct StatusConfig {
     #[serde(default)]
     pub original: String,
-    /// Ids of the routes that group by nothing, which `original` does not show. Only from Carillon.
+    /// The ids of the routes with an empty `group_by`, which `original` does not show. Only Carillon sends this field.
     #[serde(default, rename = "ungroupedRoutes")]
     pub ungrouped_routes: Vec<String>,
-    /// What its files have to no effect. Only from Carillon.
+    /// The parts of the configuration files that the server ignores. Only Carillon sends this field.
     #[serde(default, rename = "ignoredParts")]
     pub ignored_parts: Vec<String>,
-    /// The secret files that it cannot use. Only from Carillon.
+    /// The secret files that the server cannot use. Only Carillon sends this field.
     #[serde(default, rename = "unusableFiles")]
     pub unusable_files: Vec<String>,
 }
@@ -204,7 +205,7 @@ pub struct TestAttempt {
 }
 
 impl Status {
-    /// The fields of the cluster that Alertmanager has too.
+    /// Parses the fields of `cluster` that Alertmanager and Carillon both send.
     pub fn cluster(&self) -> Result<Cluster, serde_json::Error> {
         serde_json::from_str(self.cluster.get())
     }

@@ -1,4 +1,4 @@
-//! Prints JSON for scripts: the server's answer in one line, escaped as amtool does.
+//! Prints JSON for scripts: the server's response in one line, escaped as amtool does.
 
 use std::io::Write;
 
@@ -7,6 +7,8 @@ use serde_json::value::RawValue;
 use super::{error::CtlError, model::Item};
 use crate::go::json::escape_html;
 
+/// Prints the original JSON of `items` as an array in one line.
+///
 /// # Errors
 /// The output cannot be written.
 pub fn json_list<T>(items: &[Item<T>], out: &mut dyn Write) -> Result<(), CtlError> {
@@ -20,13 +22,15 @@ pub fn json_list<T>(items: &[Item<T>], out: &mut dyn Write) -> Result<(), CtlErr
     Ok(out.write_all(b"]\n")?)
 }
 
+/// Prints `raw` and a newline, with `<`, `>` and `&` escaped as in Go's JSON.
+///
 /// # Errors
 /// The output cannot be written.
 pub fn json(raw: &RawValue, out: &mut dyn Write) -> Result<(), CtlError> {
     Ok(writeln!(out, "{}", escape_html(raw.get()))?)
 }
 
-/// A text as Go writes it in JSON.
+/// Returns `text` as a JSON string, quoted and escaped as Go does.
 pub fn json_text(text: &str) -> String {
     escape_html(&serde_json::Value::from(text).to_string()).into_owned()
 }

@@ -22,7 +22,7 @@ use crate::{
 
 const RFC3339: &str = "2006-01-02T15:04:05Z07:00";
 
-/// Turns a first argument that is no matcher into one for the alertname.
+/// Returns `args` with the first argument turned into `alertname="…"` if it is not a matcher.
 pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
     let mut args = args.to_vec();
     if let Some(first) = args.first_mut()
@@ -33,7 +33,8 @@ pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
     args
 }
 
-/// Warns of matchers that the two grammars read differently, once for each text.
+/// Warns of the matchers in `args` that the classic and the UTF-8 parser read differently. Each warning is printed
+/// once.
 pub fn warn_of_ambiguity<'a>(mode: ParseMode, args: impl IntoIterator<Item = &'a String>) {
     let notices: BTreeSet<String> = args
         .into_iter()
@@ -46,14 +47,16 @@ pub fn warn_of_ambiguity<'a>(mode: ParseMode, args: impl IntoIterator<Item = &'a
     }
 }
 
+/// Parses each of `args` as a matcher, and warns of ambiguous ones.
+///
 /// # Errors
-/// An argument is no matcher.
+/// An argument is not a matcher.
 pub fn matchers(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, MatcherError> {
     warn_of_ambiguity(mode, args);
     args.iter().map(|arg| parse_matcher(mode, arg)).collect()
 }
 
-/// Labels or annotations. If a name is given twice, the last value counts.
+/// Parses `name=value` arguments into labels or annotations. If a name is given twice, the last value counts.
 ///
 /// # Errors
 /// An argument is not of the form name=value.
@@ -68,10 +71,10 @@ pub fn pairs(mode: ParseMode, args: &[String]) -> Result<BTreeMap<String, String
     Ok(pairs)
 }
 
-/// The time that is given for `flag`; `None` for an empty text.
+/// Parses `text`, the value of `flag`, as a time. Returns `None` if `text` is empty.
 ///
 /// # Errors
-/// The text is no RFC 3339.
+/// `text` is not an RFC 3339 time.
 pub fn time(flag: &'static str, text: &str) -> Result<Option<DateTime<FixedOffset>>, CtlError> {
     if text.is_empty() {
         return Ok(None);
@@ -81,30 +84,30 @@ pub fn time(flag: &'static str, text: &str) -> Result<Option<DateTime<FixedOffse
     Ok(Some(moment.local().0))
 }
 
-/// A time as the API expects it.
+/// Formats `at` for the API: RFC 3339 with milliseconds.
 pub fn time_text(at: DateTime<FixedOffset>) -> String {
     at.to_rfc3339_opts(chrono::SecondsFormat::Millis, true)
 }
 
-/// The duration of a silence.
+/// Parses the `--duration` of a silence.
 ///
 /// # Errors
-/// The text is no duration, or it is zero.
+/// `text` is not a Prometheus duration, or is zero.
 pub fn silence_duration(text: &str) -> Result<TimeDelta, CtlError> {
     let duration = parse_prometheus_duration(text).map_err(|why| CtlError::Duration { text: text.to_owned(), why })?;
     if duration.is_zero() { Err(CtlError::NoDuration) } else { Ok(delta(duration)) }
 }
 
-/// The text of a file, however it was saved.
+/// Reads a text file in UTF-8, UTF-16 or Windows-1252, and removes any byte order mark.
 ///
 /// # Errors
-/// It cannot be read.
+/// The file cannot be read.
 pub fn file(path: &Path) -> Result<String, CtlError> {
     let bytes = std::fs::read(path).map_err(|source| CtlError::Read { path: path.to_owned(), source })?;
     Ok(any_text(&bytes))
 }
 
-/// An alert's labels. Empty values are left out, as the server does.
+/// Builds an alert's labels from `pairs`. Labels with empty values are dropped, as the server does.
 pub fn labels<'p>(pairs: impl IntoIterator<Item = (&'p String, &'p String)>) -> Labels {
     pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }

@@ -13,6 +13,8 @@ use super::{
     terminal::Paint,
 };
 
+/// Has the server test a receiver, and prints the result of each attempt.
+///
 /// # Errors
 /// The server rejects the request, or an integration failed.
 pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {

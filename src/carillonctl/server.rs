@@ -28,20 +28,21 @@ use crate::{
     },
 };
 
-/// Limit of an answer in bytes, larger than any useful list of alerts or silences.
+/// The maximum size of a response in bytes. It is larger than any useful list of alerts or silences.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
-/// Limits of the requests that only serve a hint.
+/// The maximum size of a response, in bytes, to a request that is only made for a hint.
 const HINT_BYTES_MAX: usize = 2 << 20;
+/// The time limit for all requests that are only made for a hint.
 const HINT_TIME: Duration = Duration::from_secs(2);
-/// Bytes of an error's body that are shown.
+/// The maximum number of bytes of an error response's body that are shown.
 const SHOWN_BYTES_MAX: usize = 2000;
 
-/// An operation of the API, by the names that amtool's messages give it.
+/// An operation of the API, with the path and the name that amtool's error messages use for it.
 struct Operation {
     method: Method,
     path: &'static str,
     name: &'static str,
-    /// Status codes that amtool names: the name, and whether it shows the body.
+    /// The error statuses that amtool knows for this operation: the code, its name, and whether amtool prints the body.
     known: &'static [(u16, &'static str, bool)],
 }
 
@@ -81,10 +82,10 @@ const TEST_RECEIVER: Operation = Operation {
     known: &[BAD, (403, "Forbidden", true), (404, "NotFound", true), BROKEN],
 };
 
-/// A parameter of a request.
+/// A query parameter: its name and its value.
 pub type Pair = (&'static str, String);
 
-/// Which alerts to request.
+/// The filter parameters of a request for alerts.
 #[derive(Clone, Debug, Default)]
 pub struct AlertFilter {
     pub active: bool,
@@ -96,18 +97,18 @@ pub struct AlertFilter {
 }
 
 impl AlertFilter {
-    /// All alerts, muted ones included.
+    /// Returns a filter for all alerts, including silenced and inhibited ones.
     pub fn all() -> Self {
         AlertFilter { active: true, inhibited: true, silenced: true, unprocessed: true, ..AlertFilter::default() }
     }
 }
 
-/// One server, and the deadline of the command.
+/// An HTTP client for one server. All its requests share one deadline.
 #[derive(Clone)]
 pub struct Server {
-    /// Without a slash at the end.
+    /// The server's URL, without a trailing slash.
     base: String,
-    /// `base` for messages, without the password.
+    /// `base` with the password masked, for messages.
     shown: String,
     client: Client,
     clock: Clock,
@@ -117,7 +118,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Creates a client for `--alertmanager.url`, and compares versions unless that is switched off.
+    /// Creates a client for `--alertmanager.url`. Warns if the server has another version, unless `--no-version-check`
+    /// is set.
     ///
     /// # Errors
     /// The URL is missing or invalid, or the HTTP configuration is invalid.
@@ -139,7 +141,8 @@ impl Server {
         Server::named(url, "", globals)
     }
 
-    /// Creates a client for one address of the URL's host. A certificate must still be that of the host.
+    /// Creates a client that connects to `address` instead of the host in `url`. The server's certificate must still be
+    /// valid for that host.
     ///
     /// # Errors
     /// See [`Server::connect`].
@@ -147,12 +150,13 @@ impl Server {
         let Ok(mut parsed) = Url::parse(url) else { return Server::at(url, globals) };
         let host = parsed.host_str().unwrap_or_default().to_owned();
 
-        // Fails only for URLs without a host, which are refused next.
+        // This fails only for a URL without a host, which `named` then rejects.
         let _ = parsed.set_ip_host(address);
         Server::named(parsed.as_str(), host.trim_end_matches('.'), globals)
     }
 
-    /// `server_name` is the default of that key of `tls_config`.
+    /// Creates a client for `url`. `server_name` is the name expected in the server's certificate, unless it is empty
+    /// or `tls_config` sets one.
     fn named(url: &str, server_name: &str, globals: &Globals) -> Result<Self, CtlError> {
         let (base, shown) = base_of(url, globals.http_config_file.is_some())?;
         let clock = Clock::system();
@@ -169,28 +173,33 @@ impl Server {
         })
     }
 
-    /// A client that gives up on slow and large answers, so that a hint does not hold a script up.
+    /// Returns this client with tight limits on time and response size, so that fetching a hint does not delay a
+    /// script.
     pub fn for_hints(self) -> Self {
         let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
         Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }
     }
 
-    /// Gives the next requests this much time, for a command that runs long.
+    /// Moves the deadline to `limit` from now. Long-running commands call this before each batch of requests.
     pub fn restart_time(&mut self, limit: Duration) {
         self.deadline = self.clock.monotonic() + limit;
     }
 
-    /// The URL without its password.
+    /// Returns the server's URL with the password masked, for messages.
     pub fn shown(&self) -> &str {
         &self.shown
     }
 
+    /// Fetches the server's status, which includes its version, cluster and configuration.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn status(&self) -> Result<Item<Status>, ServerError> {
         self.get(&GET_STATUS, GET_STATUS.path, &[]).await
     }
 
+    /// Fetches the alerts that match `filter`.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn alerts(&self, filter: &AlertFilter) -> Result<Vec<Item<Alert>>, ServerError> {
@@ -206,12 +215,16 @@ impl Server {
         self.list(&GET_ALERTS, &query).await
     }
 
+    /// Posts `body`, a JSON array of alerts.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn post_alerts(&self, body: &serde_json::Value) -> Result<(), ServerError> {
         self.call(&POST_ALERTS, POST_ALERTS.path, &[], Some(body)).await.map(drop)
     }
 
+    /// Fetches the silences that have all of `matchers`.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn silences(&self, matchers: &[String]) -> Result<Vec<Item<Silence>>, ServerError> {
@@ -219,13 +232,16 @@ impl Server {
         self.list(&GET_SILENCES, &query).await
     }
 
+    /// Fetches the silence with this `id`.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn silence(&self, id: &str) -> Result<Item<Silence>, ServerError> {
         self.get(&GET_SILENCE, &path_of(id), &[]).await
     }
 
-    /// The series of `/metrics` that have no labels, by name.
+    /// Fetches `/metrics`, and returns the value of each series. A key is the metric's name followed by its labels, if
+    /// any.
     ///
     /// # Errors
     /// See [`ServerError`].
@@ -239,10 +255,10 @@ impl Server {
         Ok(series.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
-    /// The response to a GET of any path below the URL, whatever its status.
+    /// Sends a GET for `path` below the server's URL, and returns the response whatever its status.
     ///
     /// # Errors
-    /// There is none, or only a part.
+    /// No response arrives, or its body is incomplete.
     pub async fn fetch(&self, path: &str, query: &[Pair]) -> Result<Response, ServerError> {
         let pairs = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
         let shown = format!("{}{path}", self.shown);
@@ -251,7 +267,8 @@ impl Server {
         if response.body_complete { Ok(response) } else { Err(ServerError::BrokeOff { url: shown }) }
     }
 
-    /// The text at a path that only Carillon has.
+    /// Fetches the body at `path`, an endpoint that only Carillon has. The error for a 404 says that the server may be
+    /// an Alertmanager.
     ///
     /// # Errors
     /// See [`ServerError`].
@@ -297,6 +314,8 @@ impl Server {
         serde_json::from_slice::<Posted>(&answer).map(|posted| posted.id).map_err(unreadable)
     }
 
+    /// Expires the silence with this `id`.
+    ///
     /// # Errors
     /// See [`ServerError`].
     pub async fn expire(&self, id: &str) -> Result<(), ServerError> {
@@ -325,7 +344,7 @@ impl Server {
         read.map_err(|why| ServerError::Unreadable { url: self.url(path, query).1, why })
     }
 
-    /// The URL for the request, and the one for messages.
+    /// Returns the URL of `path` in API v2 twice: for the request, and with the password masked for messages.
     fn url(&self, path: &str, query: &[Pair]) -> (String, String) {
         let mut rest = format!("/api/v2{path}");
         if !query.is_empty() {
@@ -354,7 +373,7 @@ impl Server {
         Ok(response.body)
     }
 
-    /// Sends one request. An answer with any status is `Ok`.
+    /// Sends one request. A response with any status is `Ok`.
     async fn send(
         &self,
         method: &Method,
@@ -396,7 +415,8 @@ impl Server {
         })
     }
 
-    /// Ignores failures: the command's own request reports them.
+    /// Warns if the server's major or minor version differs from this program's. A failed request is ignored, because
+    /// the command's own request will report the failure.
     async fn compare_versions(&self) {
         let Ok(status) = self.status().await else { return };
         let theirs = status.value.version.version;
@@ -423,7 +443,7 @@ fn escaped(part: &str) -> String {
     escaped.replace("%2D", "-")
 }
 
-/// The URL for requests, and the one for messages.
+/// Validates the server URL `text`, and returns it twice: for requests, and with the password masked for messages.
 fn base_of(text: &str, has_http_config: bool) -> Result<(String, String), CtlError> {
     // There may be a password before an @, even in an invalid URL.
     let shown = text.rsplit_once('@').map_or_else(|| text.to_owned(), |(_, host)| format!("***@{host}"));
@@ -453,7 +473,8 @@ fn base_of(text: &str, has_http_config: bool) -> Result<(String, String), CtlErr
     Ok((base, url.as_str().trim_end_matches('/').to_owned()))
 }
 
-/// As in amtool, the proxy variables count unless there is a file, which has `proxy_from_environment` for that.
+/// Loads the HTTP client settings from `file`. Without a file, the proxy environment variables apply, as in amtool. A
+/// file has to enable them with `proxy_from_environment`.
 fn http_config(file: Option<&Path>) -> Result<HttpConfig, CtlError> {
     if let Some(file) = file {
         return Ok(config::load_http_config(file)?);
@@ -486,7 +507,8 @@ fn client(file: Option<&Path>, server_name: &str, clock: &Clock) -> Result<Clien
     })
 }
 
-/// amtool's line, and below it the request and the answer.
+/// Builds the error for a response with an error status: amtool's message, then a line with the request and the
+/// response.
 fn refused(operation: &Operation, url: &str, response: &Response) -> ServerError {
     let Operation { method, path, name, known } = operation;
     let status = response.status;
@@ -508,7 +530,8 @@ fn refused(operation: &Operation, url: &str, response: &Response) -> ServerError
     ServerError::Refused { what, asked: format!("{method} {url}"), status, body }
 }
 
-/// The text of an error: a JSON string, the `message` of an object, or the body itself.
+/// Extracts the message from the body of an error response: a JSON string, the `message` of an object, or else all of
+/// `text`.
 fn payload(text: &str) -> String {
     match serde_json::from_str::<serde_json::Value>(text) {
         Ok(serde_json::Value::String(text)) => text,

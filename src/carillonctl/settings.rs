@@ -1,4 +1,5 @@
-//! Reads the files with defaults of flags: a flat YAML map from a flag's name to its value.
+//! Reads amtool's settings files, which give flags default values. Each file is a flat YAML map from flag names to
+//! values.
 
 use std::{
     collections::BTreeMap,
@@ -15,13 +16,13 @@ use crate::{
     net::settings::encoding::any_text,
 };
 
-/// Below the home folder.
+/// The paths of the user's settings files, relative to the home directory.
 const HOME: [&str; 2] = [".config/amtool/config.yml", ".config/prometheus/amtool.yml"];
 const SYSTEM: [&str; 2] = ["/etc/amtool/config.yml", "/etc/prometheus/amtool.yml"];
-/// The former name of the flag `require-comment`.
+/// The former key of the setting `require-comment`, and its current key.
 const LEGACY: (&str, &str) = ("comment_required", "require-comment");
 
-/// Why a file of defaults cannot be used.
+/// A settings file cannot be read or parsed.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
     #[error("could not load config file: {}: {source}", path.display())]
@@ -30,10 +31,11 @@ pub enum SettingsError {
     Wrong { path: PathBuf, why: String },
 }
 
-/// The defaults of this user and this system. A missing file is no error.
+/// Reads the default values of flags from the user's files below `home`, then from the system's files. The first file
+/// that sets a flag wins, and missing files are skipped.
 ///
 /// # Errors
-/// One of the files cannot be read.
+/// A file cannot be read or parsed.
 pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsError> {
     let of_user = HOME.iter().filter_map(|name| home.map(|home| home.join(name)));
     let of_system = SYSTEM.iter().map(PathBuf::from);

@@ -1,19 +1,20 @@
-//! Text tables in the format of Go's `tabwriter`, which amtool uses: a tab ends a cell, cells of adjacent lines that
-//! end so form a column, and a column is as wide as its widest cell and two spaces.
+//! Text tables in the format of Go's `tabwriter`, which amtool uses. A tab ends a cell, the cells of adjacent lines
+//! form a column, and a column is two spaces wider than its widest cell.
 //!
-//! Tabs and line breaks in a cell break the table as they do in amtool. On a terminal they are escaped.
+//! Tabs and line breaks inside a cell break the layout, as they do in amtool. On a terminal they are escaped instead.
 
 use super::terminal::{cell, wrapped};
 
 const PADDING: usize = 2;
-/// A wider indent would leave no room for words.
+/// The maximum indent of a wrapped cell's further lines, in columns. A wider indent would leave no space for the text.
 const INDENT_MAX: usize = 70;
 
-/// Each cell is padded, also the last one of a row.
+/// A table under construction, held as lines of tab-separated cells.
 #[derive(Default)]
 pub struct Table(String);
 
 impl Table {
+    /// Appends a row in which every cell is padded, including the last one.
     pub fn row<'a>(&mut self, cells: impl IntoIterator<Item = &'a str>) {
         for text in cells {
             self.0.push_str(&cell(text));
@@ -22,14 +23,14 @@ impl Table {
         self.0.push('\n');
     }
 
-    /// A row whose last cell is not padded.
+    /// Appends a row whose last cell is not padded.
     pub fn open_row(&mut self, cells: &[&str]) {
         let cells: Vec<_> = cells.iter().map(|text| cell(text)).collect();
         self.0.push_str(&cells.join("\t"));
         self.0.push('\n');
     }
 
-    /// As [`Table::text`], but the last cell of a row continues on further lines where it would pass 100 columns.
+    /// Renders the table like [`Table::text`], but wraps the last cell of each row at 100 columns.
     pub fn fitted(&self) -> String {
         let aligned = self.text();
         let lines = aligned.lines().zip(self.0.lines()).map(|(line, cells)| {
@@ -45,7 +46,7 @@ impl Table {
     }
 }
 
-/// The width of each cell that belongs to a column.
+/// Returns the padded width of each cell of `lines`, except for the last cell of each line.
 fn widths(lines: &[Vec<&str>]) -> Vec<Vec<usize>> {
     // The last part of a line belongs to no column, since no tab ends it.
     let mut widths: Vec<Vec<usize>> = lines.iter().map(|cells| vec![0; cells.len().saturating_sub(1)]).collect();

@@ -12,17 +12,17 @@ use tokio::time::Instant;
 
 use crate::base::clock::Clock;
 
-/// Time between updates of a progress line.
+/// The minimum time between two updates of a progress line.
 const PROGRESS_STEP: Duration = Duration::from_millis(100);
 
-/// Prints a line on standard error. Failures are ignored, since it may be closed.
+/// Prints `line` on standard error. Write errors are ignored, since standard error may be closed.
 pub fn print_to_stderr(line: &str) {
     let mut errors = io::stderr().lock();
     let line = if errors.is_terminal() { visible(line) } else { Cow::Borrowed(line) };
     drop(writeln!(errors, "{line}"));
 }
 
-/// Prints on standard error what the user could try.
+/// Prints `text` on standard error, after "Hint:".
 pub fn hint(text: &str) {
     print_to_stderr(&format!("Hint: {text}"));
 }
@@ -40,15 +40,15 @@ pub fn warn(text: &str) {
     print_to_stderr(lines.trim_end());
 }
 
-/// Standard output. On a terminal control characters are escaped: in labels or comments they could clear the screen,
-/// change its title, or hide what follows.
+/// A writer for standard output that escapes control characters if the output is a terminal. In labels or comments,
+/// such characters could clear the screen, change its title, or hide what follows.
 pub struct Screen<W> {
     out: W,
     is_terminal: bool,
 }
 
 impl<W: Write> Screen<W> {
-    /// `out` writes to standard output.
+    /// Wraps `out`, which must write to standard output.
     pub fn over(out: W) -> Self {
         Screen { out, is_terminal: io::stdout().is_terminal() }
     }
@@ -68,20 +68,20 @@ impl<W: Write> Write for Screen<W> {
     }
 }
 
-/// The width of the terminal, if standard output is one.
+/// Returns the terminal's width in columns, or `None` if standard output is not a terminal.
 pub fn columns() -> Option<usize> {
     let size = rustix::termios::tcgetwinsize(io::stdout()).ok()?;
 
-    // A serial line, or a container's terminal in its first moment, has no size.
+    // A serial line, or a container's terminal just after its start, reports a width of 0.
     Some(if size.ws_col == 0 { 80 } else { size.ws_col.into() })
 }
 
-/// The columns that a text without control characters takes.
+/// Returns the number of terminal columns that `text` takes. `text` must have no control characters.
 pub fn width(text: &str) -> usize {
     text.chars().map(char_width).sum()
 }
 
-/// East Asian scripts and emoji take two columns.
+/// Returns the number of terminal columns that `c` takes: two for East Asian scripts and emoji, else one.
 fn char_width(c: char) -> usize {
     match u32::from(c) {
         0x1100..=0x115F
@@ -95,7 +95,7 @@ fn char_width(c: char) -> usize {
     }
 }
 
-/// The text, or as much of it as fits into `room` columns with an ellipsis.
+/// Truncates `text` to `max_width` columns, ending it with an ellipsis if anything is cut off.
 pub fn cut(text: &str, room: usize) -> String {
     if width(text) <= room {
         return text.to_owned();
@@ -125,7 +125,8 @@ pub fn escaped(text: &str) -> String {
     shown
 }
 
-/// Lines of at most 100 columns, unless a word is longer. All but the first begin with `indent`.
+/// Wraps `text` at 100 columns and appends a newline. All lines but the first begin with `indent`. Words are never
+/// split.
 pub fn wrapped(text: &str, indent: &str) -> String {
     const COLUMNS: usize = 100;
 
@@ -148,7 +149,8 @@ pub fn wrapped(text: &str, indent: &str) -> String {
     out + "\n"
 }
 
-/// A cell of a table. On a terminal line breaks are escaped, since they would look like another row.
+/// Prepares `text` for a table cell. On a terminal, line breaks and tabs are escaped, since they could fake another
+/// row.
 pub fn cell(text: &str) -> Cow<'_, str> {
     if text.contains(['\n', '\t']) && io::stdout().is_terminal() { Cow::Owned(in_one_line(text)) } else { text.into() }
 }
@@ -195,7 +197,7 @@ impl Paint {
     #[cfg(test)]
     pub const PLAIN: Paint = Paint(false);
 
-    /// For standard output.
+    /// Returns a `Paint` that uses colours if standard output is a terminal that supports them.
     #[must_use]
     pub fn of_output() -> Self {
         let no_color = env::var_os("NO_COLOR").is_some_and(|set| !set.is_empty());
@@ -235,7 +237,7 @@ fn term() -> String {
     env::var("TERM").unwrap_or_default()
 }
 
-/// A line on a terminal's standard error that is written over; nothing elsewhere. It is removed at the end.
+/// A line on standard error that is updated in place, and erased when dropped. It is only shown on a terminal.
 pub struct StatusLine {
     is_visible: bool,
     is_shown: bool,
@@ -255,12 +257,13 @@ impl StatusLine {
     pub fn show(&mut self, text: &str) {
         if self.is_visible {
             self.is_shown = true;
-            // Wrapping is off meanwhile, since only the last row of a wrapped line could be written over.
+            // Line wrapping is switched off for this write, since only the last row of a wrapped line could be
+            // overwritten.
             drop(write!(io::stderr().lock(), "\r\x1b[K\x1b[?7l{}\x1b[?7h", visible(&in_one_line(text))));
         }
     }
 
-    /// Removes the line, so that another one can be printed.
+    /// Erases the status line, so that other output can be printed.
     pub fn clear(&mut self) {
         if std::mem::take(&mut self.is_shown) {
             drop(write!(io::stderr().lock(), "\r\x1b[K"));
@@ -274,13 +277,13 @@ impl Drop for StatusLine {
     }
 }
 
-/// A progress line on a terminal; nothing elsewhere. It is removed at the end.
+/// A progress counter on standard error that is erased when dropped. It is only shown on a terminal.
 pub struct Progress {
     what: &'static str,
     all: usize,
     done: usize,
     clock: Clock,
-    /// When to update the line; `None` without a terminal.
+    /// The earliest time for the next update of the line. `None` if standard error is not a terminal.
     next: Option<Instant>,
     line: StatusLine,
 }
@@ -293,7 +296,7 @@ impl Progress {
         Progress { what, all, done: 0, clock: clock.clone(), next, line }
     }
 
-    /// Counts one more item.
+    /// Counts one more finished item, and updates the progress line if that is due.
     pub fn step(&mut self) {
         self.done += 1;
 
@@ -306,7 +309,7 @@ impl Progress {
         }
     }
 
-    /// Removes the line, so that another one can be printed.
+    /// Erases the progress line, so that other output can be printed.
     pub fn clear(&mut self) {
         self.line.clear();
     }

@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use super::{command_line::Action, context::Context, read_command_line, run};
 
-/// Writes the files, and runs the line with `DIR` replaced by their directory. Returns the output with the error after
-/// it, and whether the command succeeded.
+/// Writes `files` to a temporary directory, and runs `line` with `DIR` replaced by that directory. Returns the output
+/// followed by any error message, and whether the command succeeded.
 pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
@@ -22,7 +22,7 @@ pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     (text.replace(&format!("{dir}/"), ""), error.is_none())
 }
 
-/// The context of a command without flags.
+/// Returns the context of a command that has no flags.
 pub fn context() -> Context {
     let Ok(Action::Run(cli)) = read_command_line(["version".to_owned()], || Ok(BTreeMap::new())) else {
         panic!("no command")
@@ -30,7 +30,7 @@ pub fn context() -> Context {
     Context::new(cli.globals).unwrap()
 }
 
-/// A file of the directory `config`.
+/// Reads the example file `name` from the repository's `config` directory.
 pub fn example(name: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(name)).unwrap()
 }

@@ -1,4 +1,5 @@
-//! Goes along a command line, and writes out what amtool lets the user leave out.
+//! Scans a command line before clap parses it, and makes amtool's shortcuts explicit: default subcommands, `--no-…`
+//! flags, and values from the settings files.
 
 use std::collections::BTreeMap;
 
@@ -6,38 +7,38 @@ use clap::ArgAction;
 
 use super::{error::LineError, help::suggest};
 
-/// The command whose arguments are Alertmanager's flags.
+/// The command whose arguments are Alertmanager's flags, and so are passed on unchecked.
 const LITERAL: &str = "migrate";
 
-/// Goes along the arguments and down the tree of commands.
+/// Scans the arguments from left to right, follows them down the tree of commands, and rewrites them for clap.
 pub struct Walk<'t> {
     tree: &'t clap::Command,
     pub command: &'t clap::Command,
-    /// The last command that was typed, and not entered by default.
+    /// The last command that the user typed. Unlike `command`, it is never an implicit default subcommand.
     typed: &'t clap::Command,
-    /// The line so far, with every default command written out.
+    /// The rewritten arguments so far, with default subcommands inserted.
     words: Vec<String>,
-    /// Where defaults of flags can be inserted: behind the last command.
+    /// The index in `words` after the last command name, where flags from the settings files are inserted.
     end_of_commands: usize,
     /// Long names of the flags that were given.
     given: Vec<String>,
     pub positionals: usize,
-    /// A flag whose value comes next.
+    /// The flag whose value is expected as the next argument, if any.
     pub open_flag: Option<&'t clap::Arg>,
-    /// That flag as it was written.
+    /// `open_flag` as the user typed it, for error messages.
     open_flag_text: String,
-    /// The first mistake.
+    /// The message for the first error found. Later errors are dropped.
     mistake: Option<String>,
     /// What to suggest to the user if the first mistake is an unknown flag.
     flag_hint: Option<String>,
-    /// For a first argument that looks like a command.
+    /// A suggestion for a first positional argument that looks like a mistyped command.
     pub command_hint: Option<String>,
     asks_for_help: bool,
-    /// The other arguments are flags of Alertmanager.
+    /// Whether the command is `migrate`, whose remaining arguments are passed on unchecked.
     is_literal: bool,
 }
 
-/// A complete line.
+/// A rewritten command line, ready for clap.
 pub struct Line<'t> {
     command: &'t clap::Command,
     pub words: Vec<String>,
@@ -79,7 +80,7 @@ impl<'t> Walk<'t> {
                 walk.follow_topic(args.as_slice());
             }
 
-            // The other arguments are not checked here.
+            // The remaining arguments are left for clap to check.
             if arg == "--" || walk.asks_for_help {
                 walk.words.extend(args.cloned());
                 break;
@@ -89,7 +90,7 @@ impl<'t> Walk<'t> {
         walk
     }
 
-    /// Finds the command that `help` is asked about.
+    /// Sets `typed` to the command named by `words`, the arguments after `help`.
     fn follow_topic(&mut self, words: &[String]) {
         self.typed = self.tree;
         for word in words.iter().filter(|word| *word != "help") {
@@ -101,13 +102,14 @@ impl<'t> Walk<'t> {
         }
     }
 
-    /// What may help if the line turns out to be wrong. A mistyped command makes its flags unknown, so it goes first.
+    /// Returns the hint to show if the command line turns out to be invalid. A mistyped command takes precedence over
+    /// an unknown flag, because it makes the intended command's flags unknown.
     pub fn hint(&self) -> String {
         let hint = self.command_hint.as_ref().or(self.flag_hint.as_ref());
         hint.cloned().unwrap_or_else(|| suggest::help(self.typed))
     }
 
-    /// The command whose help is asked for, if any is.
+    /// Returns the selected command, or for `help COMMAND` the command that is asked about.
     pub fn topic(&self) -> &'t clap::Command {
         if self.command.get_name() == "help" { self.typed } else { self.command }
     }
@@ -134,7 +136,8 @@ impl<'t> Walk<'t> {
         self.command.get_arguments().find(|arg| fits(arg))
     }
 
-    /// Searches the current command, and enters default commands until something is found.
+    /// Calls `find` for the current command, and then enters one default subcommand after another until `find` returns
+    /// `Some`.
     fn find_or_descend<T>(&mut self, find: impl Fn(&Self) -> Option<T>) -> Option<T> {
         loop {
             if let Some(found) = find(self) {
@@ -204,7 +207,7 @@ impl<'t> Walk<'t> {
 
     fn command_or_positional(&mut self, arg: &str) {
         let Some(command) = self.find_or_descend(|walk| walk.command.find_subcommand(arg)) else {
-            // After an unknown flag, this may be its value.
+            // After an unknown flag, `arg` may be that flag's value, so no command is suggested.
             if self.positionals == 0 && self.mistake.is_none() {
                 self.command_hint = suggest::command(self.typed, arg);
             }
@@ -216,7 +219,7 @@ impl<'t> Walk<'t> {
         self.enter(command);
         self.typed = command;
         self.is_literal = command.get_name() == LITERAL;
-        // What follows `help` are names of commands, which get no default command.
+        // The arguments after `help` name a command, and no default subcommand is added to them.
         self.asks_for_help = arg == "help";
     }
 
@@ -252,7 +255,7 @@ impl<'t> Walk<'t> {
         self.end_of_commands = self.words.len();
     }
 
-    /// Enters the default command, if there is one.
+    /// Enters the current command's default subcommand. Returns `false` if it has none.
     fn enter_default(&mut self) -> bool {
         let default = default_of(self.command.get_name()).and_then(|name| self.command.find_subcommand(name));
         let Some(command) = default else { return false };
@@ -288,10 +291,11 @@ impl<'t> Walk<'t> {
 }
 
 impl Line<'_> {
-    /// Adds defaults for flags that were not given. Those that this command does not have are for other commands.
+    /// Inserts the values from the settings files for flags that are not on the command line. Entries of `defaults` for
+    /// flags that this command lacks are skipped, since they may be meant for other commands.
     pub fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) -> Result<(), LineError> {
         for (name, value) in defaults.iter().filter(|(name, _)| !self.given.contains(name)) {
-            // Scripts read this command's text, which amtool prints whatever its settings say.
+            // Scripts parse the text of `check-config`, which amtool prints whatever `output` is set to.
             if name == "output" && self.command.get_name() == "check-config" {
                 continue;
             }
@@ -305,7 +309,7 @@ impl Line<'_> {
     }
 }
 
-/// Whether the flag is boolean: it takes a value only behind an equals sign.
+/// Whether `flag` is boolean. Only boolean flags require an equals sign before their value.
 pub fn is_boolean(flag: &clap::Arg) -> bool {
     flag.is_require_equals_set()
 }
@@ -314,7 +318,7 @@ fn needs_value(flag: &clap::Arg) -> bool {
     !is_boolean(flag) && flag.get_action().takes_values()
 }
 
-/// The value of a boolean setting as clap reads it.
+/// Converts a boolean `value` from a settings file, such as `yes` or `0`, to the `true` or `false` that clap accepts.
 fn boolean_setting(name: &str, value: &str) -> Result<&'static str, LineError> {
     match value.to_lowercase().as_str() {
         "true" | "t" | "1" | "yes" | "y" | "on" => Ok("true"),
@@ -323,7 +327,7 @@ fn boolean_setting(name: &str, value: &str) -> Result<&'static str, LineError> {
     }
 }
 
-/// The default command of a group.
+/// Returns the subcommand that runs when `group` is given without one.
 fn default_of(group: &str) -> Option<&'static str> {
     match group {
         "alert" | "silence" => Some("query"),

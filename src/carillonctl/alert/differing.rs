@@ -1,18 +1,19 @@
-//! Finds the labels in which the alerts of a list differ. It only counts, and gives no label a meaning.
+//! Finds the labels that distinguish the alerts of a list. The choice depends only on how often each label occurs, not
+//! on what the label means.
 
 use std::collections::{BTreeMap, HashMap};
 
 use crate::carillonctl::model::Alert;
 
-/// A name and a value.
+/// A label's name and value.
 pub type Label<'a> = (&'a str, &'a str);
 
-/// These have columns of their own.
+/// The labels that have table columns of their own, and so are left out here.
 const IN_COLUMNS: [&str; 2] = ["alertname", "severity"];
-/// A row with fewer labels also gets those that are rarest in the list.
+/// The minimum number of labels per row. A row with fewer is filled up with the alert's rarest labels.
 const LABELS_MIN: usize = 2;
 
-/// How often each label occurs, in the list and among the alerts of each name.
+/// Counts how often each label occurs, in the whole list and among the alerts of each alertname.
 #[derive(Default)]
 pub struct Differences<'a> {
     all: Counts<'a>,
@@ -22,7 +23,7 @@ pub struct Differences<'a> {
 #[derive(Default)]
 struct Counts<'a> {
     alerts: usize,
-    /// The number of alerts with each value of each label.
+    /// For each label name, the number of alerts with each of its values.
     values: BTreeMap<&'a str, HashMap<&'a str, usize>>,
 }
 
@@ -36,8 +37,8 @@ impl<'a> Differences<'a> {
         differences
     }
 
-    /// The labels in which the alerts of its name differ, and those that no alert of another name has. An alert that is
-    /// listed alone gets all its labels.
+    /// Returns the labels to show for `alert`: those that differ among the alerts with its alertname, and those that no
+    /// alert with another alertname has. If `alert` is the only one in the list, returns all its labels.
     pub fn of(&self, alert: &'a Alert) -> Vec<Label<'a>> {
         let namesakes = self.by_name.get(alert.label("alertname"));
         let Some(namesakes) = namesakes.filter(|_| self.all.alerts > 1) else { return labels(alert).collect() };
@@ -45,10 +46,10 @@ impl<'a> Differences<'a> {
         let varying = labels(alert).filter(|label| !self.all.all_have(*label));
         let (mut others, mut shown): (Vec<_>, Vec<_>) = varying.partition(|label| namesakes.all_have(*label));
 
-        // This puts a namespace before its pods.
+        // Labels with fewer distinct values come first, such as a namespace before its pods.
         shown.sort_by_key(|(name, _)| namesakes.values.get(name).map(HashMap::len));
 
-        // Among labels that are equally rare, any choice would be a guess.
+        // Equally rare labels are added together, since any choice among them would be arbitrary.
         others.sort_by_key(|label| self.all.count(*label));
         for equally_rare in others.chunk_by(|a, b| self.all.count(*a) == self.all.count(*b)) {
             let is_of_this_name = equally_rare.iter().all(|label| self.all.count(*label) == namesakes.alerts);
@@ -59,7 +60,7 @@ impl<'a> Differences<'a> {
         shown
     }
 
-    /// The labels that all of several alerts have.
+    /// Returns the labels that all alerts have in common, or nothing if the list has only one alert.
     pub fn shared(&self) -> Vec<Label<'a>> {
         let all = self.all.values.iter().flat_map(|(name, values)| values.keys().map(|value| (*name, *value)));
         all.filter(|label| self.all.alerts > 1 && self.all.all_have(*label)).collect()
@@ -83,7 +84,7 @@ impl<'a> Counts<'a> {
     }
 }
 
-/// The labels that have no column of their own.
+/// Returns the labels of `alert` except `alertname` and `severity`, which have columns of their own.
 pub fn labels(alert: &Alert) -> impl Iterator<Item = Label<'_>> {
     let all = alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     all.filter(|(name, _)| !IN_COLUMNS.contains(name))

@@ -1,4 +1,5 @@
-//! `alert query` and `alert add`. Scripts get amtool's tables, and a person at a terminal gets the `overview`.
+//! `alert query` and `alert add`. A query prints amtool's tables for scripts, and the more readable `overview` on a
+//! terminal.
 
 mod differing;
 mod muted;
@@ -20,6 +21,8 @@ use super::{
     terminal::{self, Paint},
 };
 
+/// Runs `alert query`: prints the matching alerts, and a hint if it can tell why there are none.
+///
 /// # Errors
 /// The request to the server fails.
 pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -104,14 +107,16 @@ fn extended_table(alerts: &[Item<Alert>], layout: &str) -> Table {
     table
 }
 
-/// `a="1" b="2"`, without escaping, as amtool prints it.
+/// Formats `labels` as `a="1" b="2"`, without escaping, as amtool does.
 fn all(labels: &BTreeMap<String, String>) -> String {
     let mut texts: Vec<String> = labels.iter().map(|(name, value)| format!("{name}=\"{value}\"")).collect();
-    // amtool sorts the texts, not the names.
+    // amtool sorts the formatted pairs, not the names.
     texts.sort();
     texts.join(" ")
 }
 
+/// Runs `alert add`: posts one alert.
+///
 /// # Errors
 /// A label or a time is invalid, or the server rejects the alert.
 pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError> {

@@ -1,11 +1,13 @@
-//! The hint for a query that lists nothing because its alerts are muted. It would look as if they did not fire.
+//! The hint for a query that lists nothing because all matching alerts are silenced or inhibited. Without the hint, it
+//! would look as if they were not firing.
 
 use crate::carillonctl::{
     model::AlertStatus,
     server::{AlertFilter, Server},
 };
 
-/// `None` unless alerts match and all of them are muted, and also if the server does not tell.
+/// Returns a hint if alerts match `filter` but all are silenced or inhibited. Returns `None` otherwise, or if the
+/// request fails.
 pub async fn hint(server: &Server, filter: AlertFilter) -> Option<String> {
     let in_any_state = AlertFilter { receiver: filter.receiver, matchers: filter.matchers, ..AlertFilter::all() };
     let alerts = server.alerts(&in_any_state).await.ok()?;

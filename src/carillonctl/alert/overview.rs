@@ -1,6 +1,6 @@
-//! The list of alerts for a person at a terminal: the worst first, with the labels that tell them apart.
+//! The list of alerts for a terminal: the most severe first, with the labels that distinguish them.
 //!
-//! Labels continue on further lines and are never cut. Where they have no room beside the summary, they go below it.
+//! Labels wrap onto further lines and are never cut. If they do not fit beside the summary, they go below it.
 
 use std::time::Duration;
 
@@ -16,34 +16,34 @@ use crate::{
 };
 
 const GAP: &str = "  ";
-/// Labels below their row are indented so far.
+/// The indent, in columns, of labels that are printed below their row.
 const INDENT: usize = 4;
-/// A narrower column would have a line for each label.
+/// The minimum width of a labels column that has to wrap. A narrower column would need a line for each label.
 const LABELS_WIDTH_MIN: usize = 45;
 const SUMMARY_WIDTH_MIN: usize = 24;
 
-/// How the list is shown.
+/// The display options of the list.
 pub struct View<'v> {
     pub columns: usize,
     pub now: Time,
-    /// With a layout, the start is shown instead of the age.
+    /// The Go layout for start times. `None` shows each alert's age instead.
     pub date_format: Option<&'v str>,
     pub paint: Paint,
 }
 
-/// The texts of an alert or of the head, escaped.
+/// The escaped texts of one alert's row, or of the header row.
 struct Row {
-    /// Severity, name, age and state.
+    /// The cells for severity, alertname, age or start time, and state.
     cells: [String; 4],
     labels: Vec<String>,
     summary: String,
     level: Option<Level>,
 }
 
-/// The widths of the columns. One that no alert fills has none.
+/// The widths of the table's columns. A column that is empty for all alerts has width 0, and is left out.
 struct Widths {
     cells: [usize; 4],
-    /// `None`: the labels go below their row.
+    /// The width of the labels column. `None` if the labels go below their row.
     labels: Option<usize>,
     summary: usize,
 }
@@ -73,7 +73,7 @@ pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Says what the rows leave out.
+/// Returns the footer: the `shared` labels, and a pointer to `-o extended` unless all labels are shown.
 fn foot(shared: &[Label<'_>], shows_all: bool, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     if !shared.is_empty() {
@@ -189,7 +189,8 @@ impl Widths {
     }
 }
 
-/// A cell that takes `used` of its column's `room`, with the gap after it.
+/// Pads `text`, which is `used` columns wide, to `available` columns, and appends the gap. A column of width 0 gives an
+/// empty string.
 fn padded(text: &str, used: usize, room: usize) -> String {
     if room == 0 {
         return String::new();
@@ -197,7 +198,7 @@ fn padded(text: &str, used: usize, room: usize) -> String {
     format!("{text}{}{GAP}", " ".repeat(room.saturating_sub(used)))
 }
 
-/// Lines no wider than `room`, unless a word is.
+/// Joins `words` into lines of at most `available` columns. A longer word gets a line of its own.
 fn fill(words: &[String], room: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in words {
@@ -209,7 +210,8 @@ fn fill(words: &[String], room: usize) -> Vec<String> {
     lines
 }
 
-/// `name=value`, with quotes where a text could be taken for several labels.
+/// Formats a label as `name=value`. A name or value with spaces, quotes or control characters is quoted, so that it
+/// cannot be mistaken for several labels.
 fn label_text((name, value): &Label<'_>) -> String {
     let shown = |text: &str| {
         let is_plain = !text.contains(|c: char| c.is_whitespace() || c.is_control() || c == '"');
@@ -227,7 +229,7 @@ fn state(status: &AlertStatus) -> &str {
     }
 }
 
-/// In at most two units: `45s`, `12m`, `3h12m`, `2d4h`.
+/// Formats `age` with at most two units: `45s`, `12m`, `3h12m`, `2d4h`.
 fn age(age: Duration) -> String {
     let seconds = age.as_secs();
     let step = match seconds {
@@ -313,7 +315,7 @@ All have: env=prod
                 }
             }
 
-            // These alerts have no namesake.
+            // Each of these alerts is the only one with its alertname.
             for label in ["statefulset=postgres", "node=worker-4", "pod=postgres-2", "team=payments"] {
                 assert!(text.contains(label), "{label}\n{text}");
             }

@@ -1,13 +1,13 @@
-//! The examples of all commands. A test in `command_line` reads each as a shell would pass it.
+//! The usage examples of all commands. A test in `command_line` checks that each of them parses.
 
 use clap::Command;
 
 use super::tree::{leaves, path};
 
-/// The commands whose first example is on the program's own page.
+/// The commands whose first example is shown in the top-level help.
 const EVERYDAY: [&str; 4] = ["alert query", "silence add", "why", "diff"];
 
-/// The purpose, and the line after the program's name.
+/// An example: its description, and the command line without the program's name.
 pub type Example = (&'static str, &'static str);
 
 pub const ALL: &[Example] = &[
@@ -94,7 +94,7 @@ pub const ALL: &[Example] = &[
     ("Show Carillon's version, and that of the amtool that it corresponds to", "version"),
 ];
 
-/// The examples of a command. A group shows the first of each of its commands.
+/// Returns the examples for the help page of `command`. A group of commands gets the first example of each subcommand.
 pub fn of(command: &Command) -> Vec<Example> {
     if path(command).is_empty() {
         return EVERYDAY.iter().filter_map(|path| calling(path).next()).collect();

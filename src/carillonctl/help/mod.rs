@@ -1,5 +1,5 @@
-//! What leads a user to the right line: the `page` of each command with its `examples`, and what to `suggest` after a
-//! mistake. All of it is made from the `tree` of commands.
+//! Help for the command line: the help `page` of each command, its `examples`, and the hints that `suggest` gives after
+//! a mistake. `tree` has helpers to look up commands.
 
 pub mod examples;
 pub mod page;

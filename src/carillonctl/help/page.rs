@@ -1,4 +1,5 @@
-//! The help of one command: what it does, examples, its own flags, and the names of those that all commands have.
+//! Builds the help page of one command: its description, its examples, its own flags, and the names of the global
+//! flags.
 
 use clap::{Arg, ArgAction, Command};
 
@@ -27,7 +28,7 @@ pub fn text(tree: &Command, command: &Command) -> String {
     sections.join("\n")
 }
 
-/// The whole description.
+/// Returns the long description of `command`, or the short one if it has no other.
 pub fn about(command: &Command) -> String {
     command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default()
 }
@@ -38,7 +39,7 @@ fn example_lines(command: &Command) -> String {
     format!("Examples:\n{}", shown.join("\n"))
 }
 
-/// The form of the line, and the lists of commands, arguments and flags.
+/// Renders the usage line of `command`, and its lists of subcommands, arguments and flags.
 fn usage(command: &Command, is_left_out: impl Fn(&Arg) -> bool) -> String {
     let has_details = command.get_arguments().any(|flag| !is_left_out(flag) && has_details(flag));
     let mut shown = command
@@ -50,12 +51,12 @@ fn usage(command: &Command, is_left_out: impl Fn(&Arg) -> bool) -> String {
     text.to_string()
 }
 
-/// Whether the compact list would leave out some of the flag's help.
+/// Whether `flag` has help text that clap's short help would leave out.
 fn has_details(flag: &Arg) -> bool {
     flag.get_long_help().is_some() || flag.get_possible_values().iter().any(|value| value.get_help().is_some())
 }
 
-/// A switch that is off by default is shown without the value that it may take.
+/// Makes the help show a boolean flag that is off by default without its optional `=BOOL` value.
 fn as_typed(flag: Arg) -> Arg {
     let is_plain_switch = flag.is_require_equals_set() && flag.is_hide_default_value_set();
     if is_plain_switch { flag.action(ArgAction::SetTrue).num_args(0) } else { flag }

@@ -1,4 +1,4 @@
-//! Hints for a word that is no command, a flag that the command does not have, and a wrong duration.
+//! Hints for an unknown command, an unknown flag, and an invalid duration.
 
 use clap::{
     Arg, Command,
@@ -8,7 +8,7 @@ use clap::{
 use super::tree::{below, leaves, path};
 use crate::{base::spelling::nearest, config::server_flags::duration_hint};
 
-/// Our name of a command, and what other tools call it.
+/// The name of a command, and the synonyms that other tools use for it.
 const OTHER_NAMES: [(&str, &[&str]); 7] = [
     ("query", &["list", "ls", "get", "show", "view", "search"]),
     ("show", &["list", "ls", "get", "view", "status"]),
@@ -19,7 +19,7 @@ const OTHER_NAMES: [(&str, &[&str]); 7] = [
     ("silence", &["mute", "ack"]),
 ];
 
-/// For a `word` that stands where a command of `group` could.
+/// Returns a "did you mean" hint if `word` is a synonym or a misspelling of a command below `group`.
 pub fn command(group: &Command, word: &str) -> Option<String> {
     let is_matcher = word.contains(['=', '~']);
     if is_matcher {
@@ -47,7 +47,8 @@ fn is_called(command: &Command, word: &str) -> bool {
     name == word || OTHER_NAMES.iter().any(|(ours, others)| *ours == name && others.contains(&word))
 }
 
-/// For `--name`, which `command` does not have.
+/// Returns a hint for the flag `--name`, which `command` does not have: a similar flag, or the commands that do have
+/// it.
 pub fn long_flag(tree: &Command, command: &Command, name: &str) -> Option<String> {
     let similar = similar_flag(command, name).map(|meant| format!("did you mean `--{meant}`?"));
     let elsewhere = owners(tree, &format!("--{name}"), |flag| flag.get_long() == Some(name));
@@ -58,7 +59,8 @@ pub fn long_flag(tree: &Command, command: &Command, name: &str) -> Option<String
     }
 }
 
-/// For the letter `short` in `-word`. That may be a long flag with one dash.
+/// Returns a hint for the unknown short flag `short` in the argument `-word`, which may be a long flag typed with one
+/// dash.
 pub fn short_flag(tree: &Command, command: &Command, short: char, word: &str) -> Option<String> {
     let name = word.split_once('=').map_or(word, |(name, _)| name);
     if name.len() > 2
@@ -82,7 +84,8 @@ fn similar_flag(command: &Command, name: &str) -> Option<String> {
     Some(meant.to_owned())
 }
 
-/// Names the commands that have such a flag.
+/// Returns a hint that names the commands with a flag that `fits`, or `None` if no command has one. `typed` is the flag
+/// as the user wrote it.
 fn owners(tree: &Command, typed: &str, fits: impl Fn(&Arg) -> bool) -> Option<String> {
     let owners: Vec<&Command> = leaves(tree).filter(|command| command.get_arguments().any(&fits)).collect();
     if owners.is_empty() {
@@ -91,14 +94,14 @@ fn owners(tree: &Command, typed: &str, fits: impl Fn(&Arg) -> bool) -> Option<St
     Some(format!("`{typed}` goes after {}.", listed(&owners)))
 }
 
-/// `None` unless the error is about the value of a flag that takes a duration.
+/// Returns a hint on the format of durations if `error` is about an invalid value of a duration flag.
 pub fn duration(error: &clap::Error) -> Option<String> {
     let usage = error.get(ContextKind::InvalidArg)?.to_string();
     let name = usage.strip_prefix("--")?.strip_suffix(" <DURATION>")?;
     (error.kind() == ErrorKind::ValueValidation).then(|| duration_hint(name))
 }
 
-/// For a mistake that has no better hint.
+/// Returns the generic hint that points to the `--help` of `command`.
 pub fn help(command: &Command) -> String {
     let line = format!("{} --help", path(command));
     format!("`{}` shows examples.", line.trim_start())

@@ -2,12 +2,12 @@
 
 use clap::{Arg, Command};
 
-/// The words that call a command, such as `silence add`. Empty for the top.
+/// Returns the full name of `command`, such as `silence add`. Empty for the root command.
 pub fn path(command: &Command) -> &str {
     command.get_bin_name().and_then(|name| name.split_once(' ')).map_or("", |(_, path)| path)
 }
 
-/// All commands below `group` except `help`, each before its own.
+/// Returns all commands below `group` except `help`, each followed by its subcommands.
 pub fn below(group: &Command) -> Vec<&Command> {
     let mut found = Vec::new();
     for command in group.get_subcommands().filter(|command| command.get_name() != "help") {
@@ -17,12 +17,12 @@ pub fn below(group: &Command) -> Vec<&Command> {
     found
 }
 
-/// Those that have no subcommands.
+/// Returns the commands below `group` that have no subcommands.
 pub fn leaves(group: &Command) -> impl Iterator<Item = &Command> {
     below(group).into_iter().filter(|command| !command.has_subcommands())
 }
 
-/// Whether all commands have this flag.
+/// Whether `flag` is a global flag, which all commands have.
 pub fn is_global(tree: &Command, flag: &Arg) -> bool {
     flag.get_long().is_some_and(|name| tree.get_arguments().any(|global| global.get_long() == Some(name)))
 }

@@ -47,7 +47,7 @@ pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Writ
     if failed > 0 { Err(CtlError::Import { failed, all }) } else { Ok(()) }
 }
 
-/// The content of the file, or of standard input if there is none.
+/// Reads the file to import, or standard input if no file is given.
 fn read_input(args: &SilenceImportArgs) -> Result<Vec<u8>, CtlError> {
     if let Some(path) = &args.file {
         return fs::read(path).map_err(|source| CtlError::Read { path: path.clone(), source });
@@ -58,7 +58,7 @@ fn read_input(args: &SilenceImportArgs) -> Result<Vec<u8>, CtlError> {
     Ok(text)
 }
 
-/// Posts one silence. Returns its id in the file, and the one that the server gave it.
+/// Posts one silence. Returns its id from the file, and the id that the server gave it or the error.
 async fn import(server: &Server, silence: Value, force: bool) -> (String, Result<String, ServerError>) {
     let id = silence.get("id").and_then(Value::as_str).unwrap_or_default().to_owned();
     let mut silence = posted(&silence);

@@ -14,6 +14,8 @@ use super::{
     error::CtlError,
 };
 
+/// Runs a `silence` subcommand.
+///
 /// # Errors
 /// The command failed.
 pub async fn run(command: SilenceCommand, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {

@@ -1,4 +1,4 @@
-//! The hint for a new silence that matches no alert, which is often a slip in a name.
+//! The hint for a new silence that matches no alert, which is often caused by a typo.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::{
     },
 };
 
-/// `None` if an alert matches, and also if the server does not tell.
+/// Returns a hint if no current alert matches `matchers`. Returns `None` if one does, or if the request fails.
 pub async fn hint(server: &Server, matchers: &[Matcher]) -> Option<String> {
     let filter = AlertFilter { matchers: matchers.iter().map(ToString::to_string).collect(), ..AlertFilter::all() };
     let matched = server.alerts(&filter).await.ok()?;
@@ -25,7 +25,8 @@ pub async fn hint(server: &Server, matchers: &[Matcher]) -> Option<String> {
     Some(format!("the silence was created, but matches no alert at present.{question}"))
 }
 
-/// A similar label of some alert, if no alert has the one that the matcher asks for.
+/// Returns `matcher` with a probable typo in its name or value corrected, judged by the labels of `alerts`. `None` if
+/// no typo is found.
 fn corrected(matcher: &Matcher, alerts: &[Item<Alert>]) -> Option<Matcher> {
     if matcher.op() != MatchOp::Equal || matcher.matches_empty() {
         return None;
@@ -37,7 +38,7 @@ fn corrected(matcher: &Matcher, alerts: &[Item<Alert>]) -> Option<Matcher> {
     let values = labels().filter_map(|labels| labels.get(name));
     let value = itself_or_nearest(matcher.value(), values)?;
 
-    // db-2 is another host than db-1, and no slip.
+    // db-2 is another host than db-1, not a typo.
     let digits = |text: &str| text.chars().filter(char::is_ascii_digit).collect::<String>();
     let is_unchanged = name == matcher.name() && value == matcher.value();
     if is_unchanged || digits(value) != digits(matcher.value()) {

@@ -19,7 +19,7 @@ use crate::{
     state::silence::Schedule,
 };
 
-/// In the order of Alertmanager's JSON.
+/// The keys of a silence, in the order in which Alertmanager's JSON has them.
 const KEYS: [&str; 9] =
     ["id", "status", "updatedAt", "annotations", "comment", "createdBy", "endsAt", "matchers", "startsAt"];
 
@@ -40,14 +40,15 @@ pub async fn run(args: &SilenceUpdateArgs, context: &Context, out: &mut dyn Writ
     if args.quiet { print_ids(&updated, out) } else { print(updated, context, out) }
 }
 
-/// Changes one silence, and returns it as it is now.
+/// Applies `args` to the silence `id`, and returns the updated silence.
 async fn update(server: &Server, id: &str, args: &SilenceUpdateArgs) -> Result<Item<Silence>, CtlError> {
     let silence = server.silence(id).await?;
     let mut fields = changed(&silence, args)?;
     let whole: Value = serde_json::from_str(text(&fields).as_str()).map_err(CtlError::NotJson)?;
     let id = server.post_silence(&posted(&whole)).await?;
 
-    // With a new schedule the server chooses the times. Behind a load balancer a new id may not be known yet.
+    // If the comment has a recurring schedule, the server chooses the times, so the silence is read back. That may fail
+    // behind a load balancer, where another node may not know a new id yet.
     if matches!(Schedule::parse(&args.comment), Ok(Some(_)))
         && let Ok(stored) = server.silence(&id).await
     {
@@ -96,7 +97,7 @@ fn text(fields: &Fields) -> String {
     format!("{{{}}}", parts.join(","))
 }
 
-/// The fields of a silence that a client may post. The others are set by the server.
+/// Returns `silence` with only the fields that a client may post. The server sets the other fields.
 pub fn posted(silence: &Value) -> Value {
     const KEYS: [&str; 7] = ["id", "matchers", "startsAt", "endsAt", "createdBy", "comment", "annotations"];
     let keys = KEYS.iter().filter_map(|key| Some(((*key).to_owned(), silence.get(key)?.clone())));
