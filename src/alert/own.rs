@@ -2,7 +2,7 @@
 
 use super::{Labels, matcher::Matchers};
 
-/// The `alertname` of the test alerts that `carillonctl drill` posts.
+/// The `alertname` of the test alerts that `carillonctl cluster drill` posts.
 pub const DRILL_ALERT: &str = "CarillonDrill";
 /// The `alertname` of the alert that Carillon raises when it cannot notify a receiver that has a fallback.
 pub const UNDELIVERED_ALERT: &str = "NotificationUndelivered";
