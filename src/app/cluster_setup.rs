@@ -7,7 +7,7 @@ use crate::{
     base::{files::read_config_text, storage::SmallFiles},
     cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, TlsFileError, View},
     config::server_flags::ClusterOptions,
-    pipeline::coordination::{Coordinator, recall_addresses},
+    pipeline::coordination::{Coordinator, load_addresses},
     web::api::{
         ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus, ReachabilityReport, ReachabilitySource,
         SeenPeer,
@@ -122,7 +122,7 @@ pub(super) fn config(
         advertise: options.advertise_address.map(|(ip, port)| std::net::SocketAddr::new(ip, port)),
         allow_public_address: options.allow_public_address_discovery,
         peers: options.peers.clone(),
-        found_before: recall_addresses(&*disk),
+        found_before: load_addresses(&*disk),
         label: options.label.clone(),
         keys,
         tls: options.tls_config.as_deref().map(ClusterTls::load).transpose()?,
@@ -187,7 +187,7 @@ pub(super) fn status(
             members: members.collect(),
             absent: view.absent.clone(),
             held_ends: None,
-            foreign: coordinator.foreign_peers(),
+            foreign: coordinator.mismatched_peers(),
             setup: setup(&options, &view, &coordinator),
         }
     })
@@ -206,7 +206,7 @@ fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> Cl
         peers: options.peers.len(),
         names: names.collect(),
         settle_timeout: options.settle_timeout,
-        strangers: coordinator.strangers(),
+        strangers: coordinator.rejected_traffic(),
     }
 }
 

@@ -207,7 +207,7 @@ async fn check_secret_files(loaded: Arc<Loaded>) {
 
 impl Janitor {
     fn persist_alerts(&self) {
-        self.intake.keeper.persist_all(&self.sweeper.without_retired(self.alerts.snapshot()));
+        self.intake.persister.persist_all(&self.sweeper.without_retired(self.alerts.snapshot()));
     }
 
     fn follow_limit(&self, memory: Memory) {
@@ -258,8 +258,8 @@ impl Janitor {
             entry.may_fire(now)
                 || ends_a_copy(entry)
                 || is_shared(entry)
-                || self.intake.dispatcher.holds(entry)
-                || self.sweeper.holds(entry)
+                || self.intake.dispatcher.has_in_group(entry)
+                || self.sweeper.still_needs(entry)
                 || undelivered.contains(&entry.fingerprint())
         };
 
@@ -280,7 +280,7 @@ impl Janitor {
         }
 
         if !gone.is_empty() {
-            self.intake.keeper.shrink();
+            self.intake.persister.shrink();
         }
     }
 
@@ -294,7 +294,7 @@ impl Janitor {
         let worker = Arc::clone(&self);
         let write = move || {
             let now = worker.clock.now();
-            worker.intake.keeper.outbox().expire(now);
+            worker.intake.persister.outbox().expire(now);
             worker.nflog.remove_unused(now, |keys| worker.intake.dispatcher.unused_keys(keys));
 
             let alive = worker.alive();
@@ -311,7 +311,7 @@ impl Janitor {
         };
         let Ok((silences, nflog)) = written else { return };
 
-        self.intake.keeper.shrink();
+        self.intake.persister.shrink();
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {
             if let Err(error) = outcome {
                 tracing::error!(component = what, err = %error, "the snapshot could not be written; the old one stays");

@@ -231,7 +231,7 @@ fn build_api(
         silences: Arc::clone(&opened.state.silences),
         intake: Intake {
             alerts: Arc::clone(&opened.state.alerts),
-            keeper: opened.state.keeper.clone(),
+            persister: opened.state.keeper.clone(),
             silences: Arc::clone(&opened.state.silences),
             dispatcher: dispatcher.clone(),
             metrics: Arc::clone(metrics),

@@ -32,7 +32,7 @@ pub enum Origin {
 #[derive(Clone)]
 pub struct Intake {
     pub alerts: Arc<Alerts>,
-    pub keeper: AlertKeeper,
+    pub persister: AlertKeeper,
     pub silences: Arc<Silences>,
     pub dispatcher: Dispatcher,
     pub metrics: Arc<Metrics>,
@@ -130,10 +130,10 @@ impl Intake {
     /// enforces the memory budget.
     pub fn changed(&self, changes: &[(Arc<Entry>, Change)], origin: Origin, now: Time) {
         match origin {
-            Origin::Sender => self.keeper.persist_changes(changes),
+            Origin::Sender => self.persister.persist_changes(changes),
             Origin::Peer => {
                 for (entry, change) in changes {
-                    self.keeper.persist_merged(entry, *change);
+                    self.persister.persist_merged(entry, *change);
                 }
             }
         }
@@ -171,7 +171,7 @@ impl Intake {
     /// Removes the alerts in `gone` from the disk, the inhibitor and the caches. The store must have dropped them
     /// already, and no group may still contain them.
     pub fn removed(&self, gone: &[Fingerprint]) {
-        self.keeper.remove(gone);
+        self.persister.remove(gone);
         self.dispatcher.forget(gone, |fingerprint| self.alerts.get(fingerprint));
         for fingerprint in gone {
             self.silences.forget(*fingerprint);

@@ -151,15 +151,15 @@ impl GroupView {
     /// `view` returns `None` is left out.
     pub(crate) fn sorted(mut groups: Vec<Arc<Group>>, view: impl Fn(&Group) -> Option<Self>) -> Vec<Self> {
         // Starting from the order of the previous listing makes the second sort nearly linear.
-        groups.sort_by_cached_key(|group| group.place.load(Ordering::Relaxed));
+        groups.sort_by_cached_key(|group| group.sort_index.load(Ordering::Relaxed));
         let mut views: Vec<_> = groups.iter().filter_map(|group| Some((view(group)?, group))).collect();
         views.sort_by(|(a, _), (b, _)| {
             (&a.labels, &a.receiver.name, &a.key).cmp(&(&b.labels, &b.receiver.name, &b.key))
         });
 
         if views.len() == groups.len() {
-            for (place, (_, group)) in views.iter().enumerate() {
-                group.place.store(place, Ordering::Relaxed);
+            for (index, (_, group)) in views.iter().enumerate() {
+                group.sort_index.store(index, Ordering::Relaxed);
             }
         }
         views.into_iter().map(|(view, _)| view).collect()
@@ -282,28 +282,28 @@ impl Inspector {
         let record = entry.as_deref().zip(alert).and_then(|(entry, alert)| entry.history(alert));
 
         IntegrationStatus {
-            kind: integration.lane.kind,
-            index: integration.lane.index,
+            kind: integration.integration_key.kind,
+            index: integration.integration_key.index,
             last_notified: entry
                 .as_deref()
                 .filter(|entry| entry.notified_at > Time::UNIX_EPOCH)
-                .map(|entry| (entry.notified_at, last_writer(entry))),
+                .map(|entry| (entry.notified_at, last_sending_node(entry))),
             is_open: entry.as_deref().is_some_and(LogEntry::is_open),
             delivery: self.deliveries.status(&key),
             order: order.nodes,
             holder: order.holder,
-            fired: record.and_then(|record| record.fired).map(|sent| sent.done),
-            resolved: record.and_then(|record| record.resolved).map(|sent| sent.done),
+            fired: record.and_then(|record| record.fired).map(|request| request.done),
+            resolved: record.and_then(|record| record.resolved).map(|request| request.done),
         }
     }
 }
 
 /// Returns the hash of the name of the node that sent the last notification in `entry`.
-pub(crate) fn last_writer(entry: &LogEntry) -> Writer {
+pub(crate) fn last_sending_node(entry: &LogEntry) -> Writer {
     let sends = entry.histories().flat_map(|(_, record)| {
-        let fired = record.fired.as_ref().map(|sent| (sent.done, sent.writer));
-        let resolved = record.resolved.as_ref().map(|sent| (sent.done, sent.writer));
+        let fired = record.fired.as_ref().map(|request| (request.done, request.writer));
+        let resolved = record.resolved.as_ref().map(|request| (request.done, request.writer));
         [fired, resolved]
     });
-    sends.flatten().max_by_key(|(done, _)| *done).map_or(Writer::UNKNOWN, |(_, writer)| writer)
+    sends.flatten().max_by_key(|(answered_at, _)| *answered_at).map_or(Writer::UNKNOWN, |(_, node_hash)| node_hash)
 }

@@ -21,7 +21,7 @@ use carillon::{
     app::{self, Machine},
     base::clock::{Clock, Time},
     config::server_flags::Options,
-    pipeline::coordination::recall_addresses,
+    pipeline::coordination::load_addresses,
     state::{
         nflog::{AlertHash, History, LastStatus, Nflog},
         silence::Silences,
@@ -69,7 +69,7 @@ fn open_copy(home: TempDir, at: i64) -> Opened {
     let clock = Clock::simulated(Time::from_timestamp(at, 0).unwrap());
     let options = Options { storage_path: home.path().into(), ..Options::of_line("").unwrap() };
     let opened = app::Opened::new(options, Machine { clock, ..Machine::system() }).unwrap();
-    let found = recall_addresses(&**opened.store.disk());
+    let found = load_addresses(&**opened.store.disk());
     let peers = found.iter().map(|found| format!("{} {} {}", found.name, found.host, found.address)).collect();
     let app::State { silences, nflog, alerts, .. } = opened.state;
     let zones = alerts.snapshot().iter().map(|entry| entry.alert().zones).collect();

@@ -8,7 +8,7 @@ use carillon::{
         coordination::Coordinator,
         notify::{
             Peer,
-            peer::{AttemptEnd, Neighbours, Order, Others, Outlook, PeerNames, Position, Question, Step},
+            peer::{AttemptEnd, Neighbours, Order, PeerAttempts, PeerNames, PeerWaits, Position, Question, Step},
         },
     },
     state::nflog::LogKey,
@@ -81,11 +81,11 @@ impl Neighbours for Lacking {
         self.whole.settling()
     }
 
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
-        let others = self.whole.others(key, log_count, base, delay);
+    fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits {
+        let others = self.whole.peer_waits(key, log_count, base, delay);
         match self.without {
-            Without::Questions => Others { claim_until: None, turn: base + self.peer_timeout * self.place() },
-            Without::Claims => Others { claim_until: None, ..others },
+            Without::Questions => PeerWaits { claim_until: None, turn: base + self.peer_timeout * self.place() },
+            Without::Claims => PeerWaits { claim_until: None, ..others },
             _ => others,
         }
     }
@@ -110,9 +110,12 @@ impl Neighbours for Lacking {
         }
     }
 
-    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
-        let outlook = self.whole.outlook(key, log_count);
-        Outlook { ends_wait_until: outlook.ends_wait_until.filter(|_| self.without != Without::Questions), ..outlook }
+    fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts {
+        let outlook = self.whole.peer_attempts(key, log_count);
+        PeerAttempts {
+            ends_wait_until: outlook.ends_wait_until.filter(|_| self.without != Without::Questions),
+            ..outlook
+        }
     }
 
     fn position(&self) -> Position {

@@ -73,7 +73,7 @@ struct Watched {
 
 impl Round<'_> {
     fn is_held(&self, firing: &Firing) -> bool {
-        self.api.alerts.get(firing.fingerprint).is_some_and(|entry| self.api.dispatcher.holds(&entry))
+        self.api.alerts.get(firing.fingerprint).is_some_and(|entry| self.api.dispatcher.has_in_group(&entry))
     }
 
     /// Whether Carillon's log entry for `key` has had `alert` as firing since before `reset_at`, the time of the last

@@ -114,7 +114,7 @@ impl Alertmanagers {
 
         let limit = match reason {
             // The notification has to be done before the next Alertmanager's turn.
-            ReadReason::Routine => READ_LIMIT.min(roster.patience / 4),
+            ReadReason::Routine => READ_LIMIT.min(roster.peer_timeout / 4),
             ReadReason::Takeover => READ_LIMIT,
         };
         let _ = timeout(limit, read).await;
@@ -175,13 +175,13 @@ fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
     // Alertmanager comes after this node.
     let none_follows = view.live_alertmanagers().all(|member| is_before(&member.name));
     let replaced = view.replaced.iter().filter(|name| none_follows && **name < last.name);
-    let mut wait = replaced.fold(Duration::ZERO, |wait, _| wait.saturating_add(roster.patience));
+    let mut wait = replaced.fold(Duration::ZERO, |wait, _| wait.saturating_add(roster.peer_timeout));
 
     // The wait among the Carillon nodes already has a step for each one before this node, which must not count twice.
     let mut counted = Duration::ZERO;
     for (member, program) in view.all().into_iter().filter(|(member, _)| member.name <= last.name) {
         if member.is_live() || none_follows {
-            wait = wait.saturating_add(roster.patience);
+            wait = wait.saturating_add(roster.peer_timeout);
         }
         if !goes_last && program == Program::Carillon && member.is_live() && member.settled {
             counted += roster.step;
@@ -218,7 +218,7 @@ mod tests {
 
         let me = members.find('*').unwrap().to_string().into();
         let step = Duration::from_secs(2);
-        let roster = Roster { me, live: vec![], ready: vec![], step, patience: Duration::from_secs(15) };
+        let roster = Roster { me, live: vec![], ready: vec![], step, peer_timeout: Duration::from_secs(15) };
         delay(&view, &roster, goes_last).as_secs() + 2 * view.ready().position(|member| member.is_self).unwrap() as u64
     }
 

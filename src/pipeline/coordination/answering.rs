@@ -12,7 +12,7 @@ use super::{
     membership::Membership,
     message::{self, Answer, Answers, Ask, Asks, PeerRequest, PeerResponse},
     reachability,
-    records::{Records, Room},
+    records::{ByteBudget, Records},
 };
 use crate::{
     base::{clock::Clock, durations::FORWARD_LIMIT},
@@ -34,9 +34,9 @@ pub(super) struct Answerer {
 
 /// The bytes that are left for records in one message of answers. Alerts have a separate budget, so that they cannot
 /// crowd out a log entry.
-struct Rooms {
-    log: Room,
-    alerts: Room,
+struct ByteBudgets {
+    log: ByteBudget,
+    alerts: ByteBudget,
 }
 
 fn key_of(ask: &Ask) -> LogKey {
@@ -137,14 +137,14 @@ impl Answerer {
         }
 
         let silences = self.silences_for(&asks);
-        let mut room = Room::new();
+        let mut budget = ByteBudget::new();
         let mut log = Vec::new();
         for ask in &asks.asks {
             let key = key_of(ask);
             if let Some(entry) = self.records.log_entry(&key)
                 && entry.content_hash() != ask.log
             {
-                log.extend(Records::share_entry(&key, &entry, &mut room));
+                log.extend(Records::share_entry(&key, &entry, &mut budget));
             }
         }
 
@@ -156,20 +156,20 @@ impl Answerer {
             return Vec::new();
         }
 
-        let mut room = Room::new();
-        self.records.recent_silences().into_iter().filter_map(|silence| room.fit(Blob(silence))).collect()
+        let mut budget = ByteBudget::new();
+        self.records.recent_silences().into_iter().filter_map(|silence| budget.fit(Blob(silence))).collect()
     }
 
     fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
         let roster = self.membership.roster();
-        let mut rooms = Rooms { log: Room::new(), alerts: Room::new() };
+        let mut budgets = ByteBudgets { log: ByteBudget::new(), alerts: ByteBudget::new() };
         Answers {
             silences: self.silences_for(asks),
-            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut rooms)).collect(),
+            answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut budgets)).collect(),
         }
     }
 
-    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, rooms: &mut Rooms) -> Answer {
+    fn answer(&self, from: &Name, ask: &Ask, roster: &Arc<Roster>, budgets: &mut ByteBudgets) -> Answer {
         let key = key_of(ask);
         let entry = self.records.log_entry(&key);
         let log_count = entry.as_ref().map_or(0, |entry| entry.log_count);
@@ -180,8 +180,8 @@ impl Answerer {
             yes: reply.yes,
             own: reply.own,
             others: reply.others,
-            log: entry.and_then(|entry| Records::share_entry(&key, &entry, &mut rooms.log)),
-            alerts: self.records.alerts_for(ask, &key, &mut rooms.alerts),
+            log: entry.and_then(|entry| Records::share_entry(&key, &entry, &mut budgets.log)),
+            alerts: self.records.alerts_for(ask, &key, &mut budgets.alerts),
         }
     }
 }

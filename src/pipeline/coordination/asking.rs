@@ -15,7 +15,7 @@ use super::{
     alertmanagers::Alertmanagers,
     claims::ClaimDriver,
     membership::Membership,
-    message::{self, Answer, Ask, Asks, Marks, PeerRequest, PeerResponse},
+    message::{self, AlertSummaries, Answer, Ask, Asks, PeerRequest, PeerResponse},
     records::Records,
 };
 use crate::{
@@ -104,7 +104,7 @@ impl Asker {
 
         let now = self.clock.monotonic();
         let answered =
-            if self.membership.is_isolated(now) { Answered::Few } else { share_of(&cluster.view(), &answered) };
+            if self.membership.is_isolated(now) { Answered::Few } else { answered_share(&cluster.view(), &answered) };
         for one in asked {
             // The attempt may have been cancelled.
             let _ = one.answers.send(answered);
@@ -126,8 +126,8 @@ impl Asker {
         let mut asks = Vec::with_capacity(batch.len());
         for WaitingQuestion { question, answers } in batch {
             let key = KeyId::of(&question.key);
-            let seen = question.seen.as_deref();
-            let log_count = seen.map_or(0, |entry| entry.log_count);
+            let prior_entry = question.prior_entry.as_deref();
+            let log_count = prior_entry.map_or(0, |entry| entry.log_count);
             let (claim, holders) = self.claims.ask(key, log_count, question.limit, roster, now);
             peers.extend(holders.iter().map(ToString::to_string));
             tracing::trace!(component = "cluster", me = %roster.me, at = %self.clock.now(), ?claim, ?peers, "asking");
@@ -140,8 +140,8 @@ impl Asker {
                 index: question.key.index,
                 route: question.route as u64,
                 group: question.group.0,
-                log: seen.map_or(0, crate::state::nflog::LogEntry::content_hash),
-                alerts: Marks::of(&question.alerts),
+                log: prior_entry.map_or(0, crate::state::nflog::LogEntry::content_hash),
+                alerts: AlertSummaries::of(&question.alerts),
             });
             asked.push(Asked { key, log_count, answers });
         }
@@ -187,7 +187,7 @@ impl Asker {
     }
 }
 
-fn share_of(view: &View, answered: &BTreeSet<String>) -> Answered {
+fn answered_share(view: &View, answered: &BTreeSet<String>) -> Answered {
     let is_silent = |member: &&Member| !member.is_self && !answered.contains(&member.name);
     match view.members.iter().filter(is_silent).count() {
         0 => Answered::All,

@@ -23,7 +23,7 @@ use crate::{
     },
     cluster::Notice,
     pipeline::notify::peer::{
-        AttemptEnd, Order, Others, Outlook, Step,
+        AttemptEnd, Order, PeerAttempts, PeerWaits, Step,
         claims::{Claim, Claims, KeyId, Name, Reply, Roster},
     },
     state::{
@@ -64,8 +64,8 @@ impl ClaimDriver {
         }
     }
 
-    pub fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
-        self.protocol.lock().outlook(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
+    pub fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts {
+        self.protocol.lock().peer_attempts(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
     }
 
     /// Returns how long the peers' claims and this node's position delay the notification for `key`, which has been due
@@ -73,11 +73,11 @@ impl ClaimDriver {
     ///
     /// `delay` is the additional wait for Alertmanagers. As in Alertmanager, it applies only to the first attempt, and
     /// not to retries.
-    pub fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
+    pub fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits {
         let roster = self.membership.roster();
         let mut protocol = self.protocol.lock();
         let base = if delay.is_zero() || protocol.has_failed(KeyId::of(key)) { base } else { base + delay };
-        protocol.others(key, log_count, base, &roster, self.clock.monotonic())
+        protocol.peer_waits(key, log_count, base, &roster, self.clock.monotonic())
     }
 
     pub fn order(&self, key: &LogKey, log_count: u64) -> Order {

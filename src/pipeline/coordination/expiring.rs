@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use super::{
     membership::Membership,
     message::{self, PeerRequest, PeerResponse},
-    records::{Records, Room, mark_of},
+    records::{ByteBudget, Records, summary_of},
 };
 use crate::{
     alert::{Entry, Fingerprint, Source},
@@ -19,7 +19,7 @@ use crate::{
         durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFE},
     },
     cluster::codec::Blob,
-    pipeline::notify::peer::{Life, PeerGroup},
+    pipeline::notify::peer::{PeerGroup, SummaryStatus},
     state::outbox::Kind,
 };
 
@@ -57,13 +57,13 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
 
         // No need to ask early if the lifetime is long, or if a script has posted the alert once: the node that gets
         // the next post sends it to its peers anyway.
-        let life = end - alert.updated_at;
+        let lifetime = end - alert.updated_at;
         let mut is_stale = false;
-        if life <= SHORT_LIFE && !alert.is_event() {
-            next = next.min((life / 8).to_std().unwrap_or_default());
+        if lifetime <= SHORT_LIFE && !alert.is_event() {
+            next = next.min((lifetime / 8).to_std().unwrap_or_default());
             // A copy from a peer is asked for one scan earlier, so that it always has half of its lifetime left.
             let eighths = if entry.source() == Source::Sender { 4 } else { 5 };
-            is_stale = end - now < life / 8 * eighths;
+            is_stale = end - now < lifetime / 8 * eighths;
         }
 
         if is_stale || end <= margin {
@@ -94,7 +94,12 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
 
 /// Fetches from `peer` the ended alerts that its `groups` still have and this node lacks, such as one whose "resolved"
 /// waits under a silence. The regular exchange of state carries only recently ended alerts.
-pub(super) async fn fetch_owed_ends(membership: &Membership, records: &Records, peer: &str, groups: &[PeerGroup]) {
+pub(super) async fn fetch_undelivered_ends(
+    membership: &Membership,
+    records: &Records,
+    peer: &str,
+    groups: &[PeerGroup],
+) {
     let ends: BTreeSet<u64> = groups.iter().flat_map(|group| &group.ends).map(|end| end.alert).collect();
     let lacking = ends.into_iter().filter(|alert| records.alerts().get(Fingerprint(*alert)).is_none());
     // Every copy is newer than firing number 0, so the peer sends whichever it has.
@@ -105,19 +110,19 @@ pub(super) async fn fetch_owed_ends(membership: &Membership, records: &Records, 
     for answer in futures_util::future::join_all(answers).await {
         let Some(PeerResponse::Expiring(alerts)) = answer else { continue };
         for alert in alerts {
-            records.apply_owed_end(&alert.0);
+            records.apply_undelivered_end(&alert.0);
         }
     }
 }
 
 /// Answers a peer's `Expiring` request: returns the encoded alerts from `list` of which this node has a newer copy.
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
-    let mut room = Room::new();
+    let mut budget = ByteBudget::new();
     let mut newer = Vec::new();
-    for &(alert, period, end) in list.iter().take(ASKED_MAX) {
+    for &(alert, firing_number, end) in list.iter().take(ASKED_MAX) {
         let Some(entry) = records.alerts().get(Fingerprint(alert)) else { continue };
-        if is_newer(&entry, period, end, now) {
-            let Some(record) = room.fit(records.share(&entry)) else { break };
+        if is_newer(&entry, firing_number, end, now) {
+            let Some(record) = budget.fit(records.share(&entry)) else { break };
             newer.push(record);
         }
     }
@@ -126,16 +131,16 @@ pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> 
 
 /// Whether `entry` is newer than a peer's firing copy of the alert, which has `firing_number` and ends at `end` (in
 /// Unix milliseconds).
-fn is_newer(entry: &Entry, period: u64, end: i64, now: Time) -> bool {
-    let mark = mark_of(entry, now);
-    if mark.period != period {
-        return mark.period > period;
+fn is_newer(entry: &Entry, firing_number: u64, end: i64, now: Time) -> bool {
+    let summary = summary_of(entry, now);
+    if summary.firing_number != firing_number {
+        return summary.firing_number > firing_number;
     }
 
-    match mark.state {
-        Life::Ended => true,
-        Life::Expired => false,
-        Life::Firing => {
+    match summary.state {
+        SummaryStatus::Ended => true,
+        SummaryStatus::Expired => false,
+        SummaryStatus::Firing => {
             let same_post_until = end.saturating_add(ONE_POST.num_milliseconds());
             entry.lock().ends_at.is_none_or(|mine| mine.timestamp_millis() > same_post_until)
         }

@@ -13,27 +13,27 @@ use crate::base::{clock::Clock, metrics::Metrics};
 /// comparison of state, which happens more often than this.
 const SHOWN_FOR: Duration = Duration::from_secs(90);
 
-pub(super) struct Foreign {
+pub(super) struct MismatchedPeers {
     clock: Clock,
     metrics: Arc<Metrics>,
     /// When each mismatched peer last offered an alert, by the peer's name.
-    seen: Mutex<BTreeMap<String, Instant>>,
+    offered_at: Mutex<BTreeMap<String, Instant>>,
 }
 
-impl Foreign {
+impl MismatchedPeers {
     pub fn new(clock: Clock, metrics: Arc<Metrics>) -> Self {
-        Foreign { clock, metrics, seen: Mutex::default() }
+        MismatchedPeers { clock, metrics, offered_at: Mutex::default() }
     }
 
     /// Records that an alert from `peer` was ignored. Logs a warning unless `peer` is already known to be mismatched.
     pub fn note(&self, peer: &str) {
         self.metrics.foreign_alerts_total.inc();
 
-        let mut seen = self.seen.lock();
+        let mut offered_at = self.offered_at.lock();
         let now = self.clock.monotonic();
-        seen.retain(|_, at| now < *at + SHOWN_FOR);
+        offered_at.retain(|_, at| now < *at + SHOWN_FOR);
 
-        let is_new = seen.insert(peer.to_owned(), now).is_none();
+        let is_new = offered_at.insert(peer.to_owned(), now).is_none();
         if is_new {
             tracing::warn!(
                 component = "cluster",
@@ -45,6 +45,6 @@ impl Foreign {
 
     pub fn peers(&self) -> Vec<String> {
         let now = self.clock.monotonic();
-        self.seen.lock().iter().filter(|(_, at)| now < **at + SHOWN_FOR).map(|(peer, _)| peer.clone()).collect()
+        self.offered_at.lock().iter().filter(|(_, at)| now < **at + SHOWN_FOR).map(|(peer, _)| peer.clone()).collect()
     }
 }

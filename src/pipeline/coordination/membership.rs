@@ -78,12 +78,12 @@ impl Membership {
         let others = roster.live.len().saturating_sub(1) + alertmanagers;
 
         let dead = |view: Arc<View>| view.all().iter().filter(|(one, _)| !one.is_live()).count() + view.replaced.len();
-        let place = if alertmanagers > 0 { others + 1 + self.view().map_or(0, dead) } else { before };
+        let position = if alertmanagers > 0 { others + 1 + self.view().map_or(0, dead) } else { before };
         let between = roster.ready.iter().filter(|name| **name < roster.me).count().saturating_sub(1);
 
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Position {
-            wait: self.peer_timeout.saturating_mul(count(place)),
+            wait: self.peer_timeout.saturating_mul(count(position)),
             peer_timeout: self.peer_timeout,
             others: count(others),
             takeover: takeover(roster.step, count(roster.ready.len().saturating_sub(1))),
@@ -216,6 +216,6 @@ fn name_of(member: &Member) -> Name {
     member.name.as_str().into()
 }
 
-fn roster(me: Name, live: Vec<Name>, ready: Vec<Name>, patience: Duration) -> Roster {
-    Roster { me, live, ready, step: patience.min(POSITION_STEP_MAX), patience }
+fn roster(me: Name, live: Vec<Name>, ready: Vec<Name>, peer_timeout: Duration) -> Roster {
+    Roster { me, live, ready, step: peer_timeout.min(POSITION_STEP_MAX), peer_timeout }
 }

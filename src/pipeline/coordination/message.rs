@@ -9,7 +9,7 @@ use crate::{
         codec::{self, Blob},
     },
     pipeline::notify::peer::{
-        Life, Mark, PeerGroup,
+        AlertSummary, PeerGroup, SummaryStatus,
         claims::{Claim, RelayedClaim},
     },
     state::outbox::Kind,
@@ -66,12 +66,12 @@ pub(super) struct Ask {
     pub group: u64,
     /// A hash of the asking node's log entry, or 0 if it has none.
     pub log: u64,
-    pub alerts: Marks,
+    pub alerts: AlertSummaries,
 }
 
 /// The state of a group's alerts on the asking node, from which a peer can tell which alerts to send back.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Marks {
+pub(super) enum AlertSummaries {
     /// Each alert's fingerprint, with its firing number and status as [`number`] combines them.
     Listed(Vec<(u64, u64)>),
     /// A digest of the same pairs, for a group with more than [`LISTED_MAX`] alerts.
@@ -145,49 +145,51 @@ pub(super) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Option<T> {
     codec::decode::<(u8, T)>(bytes).ok().map(|(_, message)| message)
 }
 
-impl Marks {
-    pub fn of(marks: &[Mark]) -> Self {
-        if marks.len() <= LISTED_MAX {
-            Marks::Listed(marks.iter().map(|mark| (mark.alert.0, number(mark))).collect())
+impl AlertSummaries {
+    pub fn of(summaries: &[AlertSummary]) -> Self {
+        if summaries.len() <= LISTED_MAX {
+            AlertSummaries::Listed(summaries.iter().map(|summary| (summary.alert.0, number(summary))).collect())
         } else {
-            Marks::Digest(digest(marks))
+            AlertSummaries::Digest(digest(summaries))
         }
     }
 
     /// Returns a predicate that selects the alerts which the asking node lacks, or may have in an older state. `mine`
     /// has the summaries of this node's alerts in the group.
-    pub fn lacking<'a>(&'a self, mine: &'a [Mark]) -> Box<dyn Fn(&Mark) -> bool + 'a> {
+    pub fn lacking<'a>(&'a self, mine: &'a [AlertSummary]) -> Box<dyn Fn(&AlertSummary) -> bool + 'a> {
         match self {
-            Marks::Listed(list) => Box::new(move |mark| match list.iter().find(|(alert, _)| *alert == mark.alert.0) {
-                Some((_, theirs)) => is_better(number(mark), *theirs),
-                None => mark.state != Life::Expired,
-            }),
-            Marks::Digest(theirs) => {
+            AlertSummaries::Listed(list) => {
+                Box::new(move |summary| match list.iter().find(|(alert, _)| *alert == summary.alert.0) {
+                    Some((_, theirs)) => should_send(number(summary), *theirs),
+                    None => summary.state != SummaryStatus::Expired,
+                })
+            }
+            AlertSummaries::Digest(theirs) => {
                 let differs = digest(mine).differs_from(theirs);
-                Box::new(move |mark| mark.state != Life::Expired && differs(mark.alert.0))
+                Box::new(move |summary| summary.state != SummaryStatus::Expired && differs(summary.alert.0))
             }
         }
     }
 }
 
-fn digest(marks: &[Mark]) -> Digest {
-    Digest::of_hashes(marks.iter().map(|mark| (mark.alert.0, number(mark))))
+fn digest(summaries: &[AlertSummary]) -> Digest {
+    Digest::of_hashes(summaries.iter().map(|summary| (summary.alert.0, number(summary))))
 }
 
 /// Combines an alert's firing number and status into one number, which is greater for a newer state.
-pub(super) fn number(mark: &Mark) -> u64 {
-    let state = match mark.state {
-        Life::Expired => 0,
-        Life::Firing => 1,
-        Life::Ended => 2,
+pub(super) fn number(summary: &AlertSummary) -> u64 {
+    let state = match summary.state {
+        SummaryStatus::Expired => 0,
+        SummaryStatus::Firing => 1,
+        SummaryStatus::Ended => 2,
     };
-    mark.period.saturating_mul(4).saturating_add(state)
+    summary.firing_number.saturating_mul(4).saturating_add(state)
 }
 
 /// Whether this node's copy of an alert should be sent to a peer, given the [`number`] of each copy. A newer copy is
 /// sent. So is a firing copy if the peer has the same firing as resolved, because only the full records show which is
 /// later.
-fn is_better(mine: u64, theirs: u64) -> bool {
+fn should_send(mine: u64, theirs: u64) -> bool {
     let is_rival = mine % 4 == 1 && theirs == mine.saturating_add(1);
     mine > theirs || is_rival
 }
@@ -197,33 +199,44 @@ mod tests {
     use super::*;
     use crate::alert::Fingerprint;
 
-    fn mark(alert: u64, period: u64, state: Life) -> Mark {
-        Mark { alert: Fingerprint(alert), period, state }
+    fn summary(alert: u64, firing_number: u64, state: SummaryStatus) -> AlertSummary {
+        AlertSummary { alert: Fingerprint(alert), firing_number, state }
     }
 
     #[test]
-    fn only_what_the_asker_lacks_or_has_wrong_is_sent() {
-        let theirs = [(1, Life::Firing), (2, Life::Expired), (3, Life::Firing), (4, Life::Ended)];
-        let mine = [(1, Life::Firing), (2, Life::Firing), (3, Life::Ended), (4, Life::Firing), (5, Life::Firing)];
-        let alerts = Marks::of(&theirs.map(|(alert, state)| mark(alert, 1, state)));
-        let mine = mine.map(|(alert, state)| mark(alert, 1, state));
+    fn only_alerts_that_the_asker_lacks_or_may_have_outdated_are_sent() {
+        let theirs = [
+            (1, SummaryStatus::Firing),
+            (2, SummaryStatus::Expired),
+            (3, SummaryStatus::Firing),
+            (4, SummaryStatus::Ended),
+        ];
+        let mine = [
+            (1, SummaryStatus::Firing),
+            (2, SummaryStatus::Firing),
+            (3, SummaryStatus::Ended),
+            (4, SummaryStatus::Firing),
+            (5, SummaryStatus::Firing),
+        ];
+        let alerts = AlertSummaries::of(&theirs.map(|(alert, state)| summary(alert, 1, state)));
+        let mine = mine.map(|(alert, state)| summary(alert, 1, state));
 
         let lacking = alerts.lacking(&mine);
-        let sent: Vec<u64> = mine.iter().filter(|mark| lacking(mark)).map(|mark| mark.alert.0).collect();
+        let sent: Vec<u64> = mine.iter().filter(|summary| lacking(summary)).map(|summary| summary.alert.0).collect();
         assert_eq!(sent, [2, 3, 4, 5]);
-        assert!(lacking(&mark(4, 2, Life::Firing)), "a later period");
+        assert!(lacking(&summary(4, 2, SummaryStatus::Firing)), "a later period");
     }
 
     #[test]
     fn large_groups_are_compared_by_digest() {
-        let theirs: Vec<Mark> = (0..1000).map(|alert| mark(alert, 1, Life::Firing)).collect();
+        let theirs: Vec<AlertSummary> = (0..1000).map(|alert| summary(alert, 1, SummaryStatus::Firing)).collect();
         let mut mine = theirs.clone();
-        mine[500].state = Life::Ended;
-        let alerts = Marks::of(&theirs);
-        assert!(matches!(alerts, Marks::Digest(_)));
+        mine[500].state = SummaryStatus::Ended;
+        let alerts = AlertSummaries::of(&theirs);
+        assert!(matches!(alerts, AlertSummaries::Digest(_)));
 
         let lacking = alerts.lacking(&mine);
-        assert!(lacking(&mine[500]) && mine.iter().filter(|mark| lacking(mark)).count() < 50);
+        assert!(lacking(&mine[500]) && mine.iter().filter(|summary| lacking(summary)).count() < 50);
     }
 
     #[test]

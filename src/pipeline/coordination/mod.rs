@@ -56,7 +56,7 @@ use self::{
     answering::Answerer,
     asking::{Asker, Questions},
     claims::ClaimDriver,
-    foreign::Foreign,
+    foreign::MismatchedPeers,
     gate::Gate,
     membership::Membership,
     monitor::Monitor,
@@ -80,7 +80,7 @@ use crate::{
 
 pub use self::{
     reachability::{Reachability, SeenMember},
-    restart_state::recall_addresses,
+    restart_state::load_addresses,
 };
 
 /// The dependencies of a [`Coordinator`].
@@ -110,7 +110,7 @@ pub struct Coordinator {
     questions: Arc<Questions>,
     records: JoinedRecords,
     replica: Arc<Replica>,
-    foreign: Arc<Foreign>,
+    mismatched: Arc<MismatchedPeers>,
     correction: Correction,
     decisions: Reader,
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
@@ -124,7 +124,7 @@ impl Coordinator {
         let membership = Arc::new(Membership::new(parts.peer_timeout));
         let gate = Arc::new(Gate::new(clock.clone(), membership.clone(), parts.replica.alerts.pauses().clone()));
         let replica = Arc::new(parts.replica);
-        let foreign = Arc::new(Foreign::new(clock.clone(), parts.metrics.clone()));
+        let mismatched = Arc::new(MismatchedPeers::new(clock.clone(), parts.metrics.clone()));
         let publisher = Arc::new(Publisher::new(
             clock.clone(),
             parts.metrics.clone(),
@@ -146,7 +146,7 @@ impl Coordinator {
             gate,
             publisher,
             replica,
-            foreign,
+            mismatched,
         }
     }
 
@@ -178,8 +178,8 @@ impl Coordinator {
     /// # Errors
     /// Fails if [`Cluster::start`] fails.
     pub async fn join(&self, config: ClusterConfig, parts: ClusterParts, intake: &Intake) -> Result<(), ClusterError> {
-        let Coordinator { clock, publisher, claims, replica, foreign, .. } = self.clone();
-        let records = Arc::new(Records { clock, replica, foreign, claims, publisher, intake: intake.clone() });
+        let Coordinator { clock, publisher, claims, replica, mismatched, .. } = self.clone();
+        let records = Arc::new(Records { clock, replica, mismatched, claims, publisher, intake: intake.clone() });
         self.records.get_or_init(|| Arc::downgrade(&records));
 
         let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
@@ -232,14 +232,14 @@ impl Coordinator {
 
     /// Counts of rejected packets and streams, by reason.
     #[must_use]
-    pub fn strangers(&self) -> Vec<(&'static str, u64)> {
+    pub fn rejected_traffic(&self) -> Vec<(&'static str, u64)> {
         self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.strangers().into())
     }
 
     /// Returns the names of the peers whose alerts this node has recently ignored, because their configuration differs.
     #[must_use]
-    pub fn foreign_peers(&self) -> Vec<String> {
-        self.foreign.peers()
+    pub fn mismatched_peers(&self) -> Vec<String> {
+        self.mismatched.peers()
     }
 
     /// Whether this node has exchanged state with its peers since its start or its last pause, and so may notify.
@@ -262,7 +262,7 @@ impl Coordinator {
 
     /// Sends pending changes and leaves the cluster. Call after the dispatcher has stopped.
     pub async fn leave(&self) {
-        self.publisher.hand_over();
+        self.publisher.publish_before_leaving();
         self.claims.flush();
 
         if let Some(cluster) = self.membership.cluster() {

@@ -22,7 +22,9 @@ use super::{
 use crate::{
     alert::Answered,
     base::{clock::Clock, durations::GROUPS_LIMIT},
-    pipeline::notify::peer::{Neighbours, Order, Others, Outlook, PeerGroup, PeerNames, Position, Question, Step},
+    pipeline::notify::peer::{
+        Neighbours, Order, PeerAttempts, PeerGroup, PeerNames, PeerWaits, Position, Question, Step,
+    },
     state::{nflog::LogKey, replication::ConfigHashes},
 };
 
@@ -57,16 +59,16 @@ impl Neighbours for ClusterPeer {
         Position { delay_to_go_last, ..self.membership.position() }
     }
 
-    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook {
-        Outlook {
+    fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts {
+        PeerAttempts {
             follows_alertmanagers: self.alertmanagers.go_first(key),
             delay: self.alertmanagers.delay(key, &self.membership.roster()),
-            ..self.claims.outlook(key, log_count)
+            ..self.claims.peer_attempts(key, log_count)
         }
     }
 
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others {
-        self.claims.others(key, log_count, base, delay)
+    fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits {
+        self.claims.peer_waits(key, log_count, base, delay)
     }
 
     fn ask(&self, question: Question) -> BoxFuture<'_, Answered> {
@@ -97,7 +99,7 @@ impl Neighbours for ClusterPeer {
                 }
 
                 if let Some(records) = self.records.get().and_then(Weak::upgrade) {
-                    expiring::fetch_owed_ends(&self.membership, &records, &peer, &groups).await;
+                    expiring::fetch_undelivered_ends(&self.membership, &records, &peer, &groups).await;
                 }
                 return groups;
             }

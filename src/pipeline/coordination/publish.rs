@@ -41,23 +41,23 @@ pub(super) struct Publisher {
 struct Unpublished {
     order: VecDeque<(Instant, Arc<Entry>)>,
     /// Delayed alerts that still have to be sent.
-    alerts: HashMap<Fingerprint, Summary>,
+    alerts: HashMap<Fingerprint, AlertSignature>,
 }
 
 /// The fields by which two nodes' copies of an alert count as the same state. Expiry and acceptance times are left out,
 /// because they differ between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Summary {
-    period: u64,
+struct AlertSignature {
+    firing_number: u64,
     explicit: bool,
     ended_at: Option<i64>,
     text: u64,
 }
 
-impl Summary {
+impl AlertSignature {
     fn of(alert: &Alert) -> Self {
-        Summary {
-            period: alert.period,
+        AlertSignature {
+            firing_number: alert.period,
             explicit: alert.explicit,
             ended_at: if alert.explicit { alert.ends_at.map(|end| end.timestamp_micros()) } else { None },
             text: AlertHash::of(&alert.annotations).0,
@@ -96,7 +96,7 @@ impl Publisher {
 
     /// Sends all queued changes before this node leaves the cluster. Also sends the firing alerts that were refreshed,
     /// because the peers may not know their latest `endsAt`.
-    pub fn hand_over(&self) {
+    pub fn publish_before_leaving(&self) {
         self.publish(true);
 
         let now = self.clock.now();
@@ -116,7 +116,7 @@ impl Publisher {
     /// Cancels the delayed send of an alert that a peer has sent in the same state.
     pub fn on_received(&self, alert: Fingerprint, record: &Alert) {
         let mut waiting = self.waiting.lock();
-        let is_same = |known: &Summary| *known == Summary::of(record);
+        let is_same = |known: &AlertSignature| *known == AlertSignature::of(record);
         if waiting.alerts.get(&alert).is_some_and(is_same) {
             waiting.alerts.remove(&alert);
         }
@@ -124,7 +124,7 @@ impl Publisher {
 
     fn wait(&self, entry: Arc<Entry>, until: Instant) {
         let mut waiting = self.waiting.lock();
-        let is_new = waiting.alerts.insert(entry.fingerprint(), Summary::of(&entry.lock())).is_none();
+        let is_new = waiting.alerts.insert(entry.fingerprint(), AlertSignature::of(&entry.lock())).is_none();
         if is_new {
             waiting.order.push_back((until, entry));
         }

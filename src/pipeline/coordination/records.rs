@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::{
     claims::ClaimDriver,
-    foreign::Foreign,
+    foreign::MismatchedPeers,
     message::{self, Answer, Ask, kind, kind_number},
     publish::Publisher,
 };
@@ -20,7 +20,7 @@ use crate::{
     cluster::{self, Digest, Merge, Missing, Scope, codec::Blob},
     pipeline::{
         intake::{Intake, Origin},
-        notify::peer::{Life, Mark},
+        notify::peer::{AlertSummary, SummaryStatus},
     },
     state::{
         alert_store::Alerts,
@@ -36,11 +36,11 @@ const SILENCES_MAX: usize = 256;
 
 /// The number of bytes that are left for records in one answer, which has to fit into a message. Records that do not
 /// fit reach the peer later, by gossip or with the next exchange of state.
-pub(super) struct Room(usize);
+pub(super) struct ByteBudget(usize);
 
-impl Room {
+impl ByteBudget {
     pub fn new() -> Self {
-        Room(cluster::RECORD_BYTES_MAX / 2)
+        ByteBudget(cluster::RECORD_BYTES_MAX / 2)
     }
 
     /// Deducts the size of `record` from the budget and returns the record, or returns `None` if it does not fit.
@@ -57,7 +57,7 @@ pub(super) type JoinedRecords = Arc<OnceLock<Weak<Records>>>;
 pub(super) struct Records {
     pub clock: Clock,
     pub replica: Arc<Replica>,
-    pub foreign: Arc<Foreign>,
+    pub mismatched: Arc<MismatchedPeers>,
     pub claims: Arc<ClaimDriver>,
     pub publisher: Arc<Publisher>,
     pub intake: Intake,
@@ -91,7 +91,7 @@ impl cluster::State for Records {
         match self.apply(kind, record) {
             Some(Merged::Known) => Merge::Known,
             Some(Merged::Foreign) => {
-                self.foreign.note(from);
+                self.mismatched.note(from);
                 Merge::Known
             }
             Some(_) => Merge::Changed,
@@ -130,11 +130,11 @@ impl Records {
     }
 
     /// Encodes a log entry for an answer. Returns `None` if it exceeds `budget`, or is too large for a single record.
-    pub fn share_entry(key: &LogKey, entry: &LogEntry, room: &mut Room) -> Option<Blob> {
+    pub fn share_entry(key: &LogKey, entry: &LogEntry, budget: &mut ByteBudget) -> Option<Blob> {
         if !Nflog::is_one_record(entry) {
             return None;
         }
-        room.fit(Blob(Nflog::encode(key, entry).into()))
+        budget.fit(Blob(Nflog::encode(key, entry).into()))
     }
 
     /// Merges the records that came with an answer.
@@ -150,14 +150,16 @@ impl Records {
     /// Merges a peer's record into the local state, and tells the pipeline what has changed. Returns `None` if the
     /// record is malformed.
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
-        let merged =
-            self.replica.merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.holds(entry)).ok()?;
+        let merged = self
+            .replica
+            .merge(kind, record, self.clock.now(), |entry| self.intake.dispatcher.has_in_group(entry))
+            .ok()?;
         self.on_merged(&merged);
         Some(merged)
     }
 
     /// Merges the record of an ended alert that a peer's group still has.
-    pub fn apply_owed_end(&self, record: &[u8]) {
+    pub fn apply_undelivered_end(&self, record: &[u8]) {
         if let Ok(merged) = self.replica.merge_owed_end(record, self.clock.now()) {
             self.on_merged(&merged);
         }
@@ -204,14 +206,17 @@ impl Records {
 
     /// Returns the encoded alerts of the group in `ask` that the asking node lacks or may have in an older state, as
     /// far as they fit into `budget`.
-    pub fn alerts_for(&self, ask: &Ask, key: &LogKey, room: &mut Room) -> Vec<Blob> {
+    pub fn alerts_for(&self, ask: &Ask, key: &LogKey, budget: &mut ByteBudget) -> Vec<Blob> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
-        let marks: Vec<Mark> = entries.iter().map(|entry| mark_of(entry, now)).collect();
+        let summaries: Vec<AlertSummary> = entries.iter().map(|entry| summary_of(entry, now)).collect();
 
-        let lacking = ask.alerts.lacking(&marks);
-        let sent = marks.iter().zip(&entries).filter(|(mark, _)| mark.state != Life::Expired && lacking(mark));
-        sent.map_while(|(_, entry)| room.fit(self.share(entry))).collect()
+        let lacking = ask.alerts.lacking(&summaries);
+        let sent = summaries
+            .iter()
+            .zip(&entries)
+            .filter(|(summary, _)| summary.state != SummaryStatus::Expired && lacking(summary));
+        sent.map_while(|(_, entry)| budget.fit(self.share(entry))).collect()
     }
 
     /// Returns the members of the local group that `ask` refers to, and this node's copies of any other alerts that
@@ -222,7 +227,7 @@ impl Records {
         let members = self.intake.dispatcher.members_of(route, group, key);
         let mut entries = members.unwrap_or_default();
 
-        if let message::Marks::Listed(list) = &ask.alerts {
+        if let message::AlertSummaries::Listed(list) = &ask.alerts {
             let known = entries.len();
             for (alert, _) in list {
                 let is_member = entries.iter().take(known).any(|entry| entry.fingerprint().0 == *alert);
@@ -235,7 +240,7 @@ impl Records {
     }
 }
 
-pub(super) fn mark_of(entry: &Entry, now: Time) -> Mark {
+pub(super) fn summary_of(entry: &Entry, now: Time) -> AlertSummary {
     let alert = entry.lock();
-    Mark { alert: entry.fingerprint(), period: alert.period, state: Life::of(&alert, now) }
+    AlertSummary { alert: entry.fingerprint(), firing_number: alert.period, state: SummaryStatus::of(&alert, now) }
 }

@@ -32,15 +32,15 @@ fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
 }
 
 /// Loads the peers' addresses that were saved before the restart. Lines that cannot be parsed are skipped.
-pub fn recall_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
-    let found = |line: &str| {
+pub fn load_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
+    let resolved = |line: &str| {
         let (host, rest) = line.split_once(' ')?;
         let (address, name) = rest.split_once(' ')?;
         Some(Found { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
     };
 
     let bytes = disk.read(ADDRESSES_FILE).ok().flatten().unwrap_or_default();
-    String::from_utf8_lossy(&bytes).lines().filter_map(found).take(PEERS_MAX).collect()
+    String::from_utf8_lossy(&bytes).lines().filter_map(resolved).take(PEERS_MAX).collect()
 }
 
 /// The peers' names and addresses on disk.
@@ -59,7 +59,7 @@ impl SavedPeers {
         let saved: BTreeSet<String> =
             text.lines().filter(|name| !name.is_empty()).take(PEERS_MAX).map(str::to_owned).collect();
 
-        SavedPeers { addresses: recall_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
+        SavedPeers { addresses: load_addresses(&*disk), disk, missing: saved.clone(), saved, since: now }
     }
 
     /// Saves the peers' names and addresses from `view`, if they have changed.
@@ -70,7 +70,7 @@ impl SavedPeers {
         // Before the first DNS lookup the view has no addresses, and the saved ones may still be needed.
         let is_complete = !view.found.is_empty() || (view.names.is_empty() && !view.expects_peers);
         if is_complete && view.found != self.addresses {
-            let whole = view.found.iter().filter(|found| !found.name.contains('\n'));
+            let whole = view.found.iter().filter(|resolved| !resolved.name.contains('\n'));
             let line = |Found { host, address, name }: &Found| format!("{host} {address} {name}\n");
             write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
             self.addresses.clone_from(&view.found);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn peers_that_are_not_met_for_hours_are_gone() {
+    async fn saved_peers_stop_counting_as_missing_after_six_hours() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[("a", MemberState::Alive)]));
@@ -177,28 +177,28 @@ mod tests {
     async fn addresses_are_read_back_and_outlast_a_start_without_any() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        let found =
+        let resolved =
             vec![Found { host: "am.svc".into(), address: "[fd00::1]:9094".parse().unwrap(), name: "a b".into() }];
 
-        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: resolved.clone(), ..view(&[]) });
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[]));
-        assert_eq!(recall_addresses(&*disk), found);
+        assert_eq!(load_addresses(&*disk), resolved);
 
         write(&*disk, ADDRESSES_FILE, "am.svc 10.0.0\nam.svc nowhere a\n\nam.svc [fd00::1]:9094 a b\r\n");
-        assert_eq!(recall_addresses(&*disk), found);
+        assert_eq!(load_addresses(&*disk), resolved);
     }
 
     #[tokio::test(start_paused = true)]
     async fn fixed_addresses_are_kept_until_a_start_without_peers() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        let found =
+        let resolved =
             vec![Found { host: "fd00::1".into(), address: "[fd00::1]:9094".parse().unwrap(), name: String::new() }];
 
-        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: found.clone(), ..view(&[]) });
-        assert_eq!(recall_addresses(&*disk), found);
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: resolved.clone(), ..view(&[]) });
+        assert_eq!(load_addresses(&*disk), resolved);
 
         SavedPeers::load(Arc::clone(&disk), now).on_view(&View { expects_peers: false, ..view(&[]) });
-        assert_eq!(recall_addresses(&*disk), []);
+        assert_eq!(load_addresses(&*disk), []);
     }
 }

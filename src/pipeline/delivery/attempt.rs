@@ -11,7 +11,7 @@ use crate::{
     net::trace::{self, Span},
     pipeline::{
         grouping::target::Target,
-        notify::{FailureReason, NotifyError, Reason, Receipt, decide::Wait, floor::Floor, peer::Failing},
+        notify::{FailureReason, NotifyError, Reason, Receipt, decide::Wait, floor::SendDeadline, peer::Failing},
         stages::content::Content,
     },
     state::{
@@ -36,7 +36,7 @@ pub(crate) struct Attempt {
     pub retry_at: Option<Instant>,
     /// The timeout of the request, unless a peer has announced a longer one.
     pub limit: Duration,
-    pub floor: Floor,
+    pub send_deadline: SendDeadline,
     /// The longest wait for the cluster's Alertmanagers that has applied since the notification became due.
     pub delay: Duration,
     /// Whether the send deadline has cut short one of this attempt's waits.
@@ -66,10 +66,10 @@ pub(crate) struct Request {
     /// Whether only the notification log is written, and nothing is sent.
     pub log_only: bool,
     /// Whether all alerts that cause the message were posted only to other nodes.
-    pub is_takeover: bool,
+    pub posted_elsewhere: bool,
     /// Whether the message lacks something that the last flush found due, because that has been muted since.
     pub has_suspended: bool,
-    pub sent: Time,
+    pub requested_at: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
 }
@@ -99,7 +99,7 @@ pub(crate) enum Outcome {
         /// The log entry after this notification was recorded.
         entry: Arc<LogEntry>,
         /// A description of how the message was degraded; `None` if it was sent as configured.
-        faults: Option<String>,
+        degradations: Option<String>,
         cut: Cut,
     },
     NotDue(NotDue),
@@ -178,7 +178,7 @@ pub(crate) struct Record<'a> {
 }
 
 impl Request {
-    pub fn new(content: &Content, sent: Time, began: Instant, episode: EpisodeChange) -> Self {
+    pub fn new(content: &Content, requested_at: Time, began: Instant, episode: EpisodeChange) -> Self {
         let mut alerts: Vec<AlertHash> = content.firing().chain(content.resolved()).collect();
         alerts.sort_unstable();
 
@@ -188,9 +188,9 @@ impl Request {
             causes: content.causes.clone(),
             alerts,
             log_only: content.log_only,
-            is_takeover: content.is_takeover,
+            posted_elsewhere: content.posted_elsewhere,
             has_suspended: content.has_suspended,
-            sent,
+            requested_at,
             began,
             episode,
         }

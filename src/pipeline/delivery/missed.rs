@@ -16,7 +16,7 @@ use crate::{
         grouping::group::GroupState,
         notify::{
             decide::{Wait, WaitReason},
-            due::{Dedup, Standing},
+            due::{Dedup, DedupStatus},
         },
         routing::watches::Watched,
     },
@@ -28,7 +28,7 @@ use crate::{
 const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A firing alert whose first delivery attempt has failed.
-pub(crate) struct Missed {
+pub(crate) struct FailedFirstAttempt {
     pub entry: Arc<Entry>,
     /// When the notification of the alert became due. The nodes agree on this time, although they fail one after the
     /// other.
@@ -37,12 +37,12 @@ pub(crate) struct Missed {
     pub error: Arc<str>,
 }
 
-pub(crate) type MissedByIntegration = BTreeMap<Watched, BTreeMap<Fingerprint, Missed>>;
+pub(crate) type FailedByIntegration = BTreeMap<Watched, BTreeMap<Fingerprint, FailedFirstAttempt>>;
 
 #[derive(Default)]
-pub(crate) struct MissedFirings(Mutex<MissedByIntegration>);
+pub(crate) struct FailedFirstAttempts(Mutex<FailedByIntegration>);
 
-impl MissedFirings {
+impl FailedFirstAttempts {
     /// If `attempt` has failed, records its firing alerts that the receiver still lacks according to the log `entry`.
     pub fn note(
         &self,
@@ -58,31 +58,32 @@ impl MissedFirings {
         let since = now - delta(clock.monotonic().saturating_duration_since(attempt.since));
         let error: Arc<str> = format!("{}[{}]: {error}", key.integration, key.index).into();
 
-        let owed = state.pending(key).map(|pending| &pending.owed);
-        let dedup = Dedup::new(entry, owed, now);
+        let undelivered = state.pending(key).map(|pending| &pending.undelivered);
+        let dedup = Dedup::new(entry, undelivered, now);
         let was_tried = |alert| match &attempt.request {
             Some(request) => request.alerts.binary_search(&alert).is_ok(),
-            None => owed.is_some_and(|owed| owed.has(alert, entry)),
+            None => undelivered.is_some_and(|undelivered| undelivered.has(alert, entry)),
         };
 
         let mut all = self.0.lock();
         let known = all.entry(Watched { receiver: key.receiver.clone(), kind: key.integration.clone() }).or_default();
         for member in state.members.iter().filter(|member| was_tried(member.hash)) {
-            let (standing, fact) = dedup.standing(&member.fact_without_hold(now));
-            if standing != Standing::NewFiring || [UNDELIVERED_ALERT, DRILL_ALERT].contains(&member.entry.name()) {
+            let (dedup_status, snapshot) = dedup.dedup_status(&member.snapshot_without_hold(now));
+            if dedup_status != DedupStatus::NewFiring || [UNDELIVERED_ALERT, DRILL_ALERT].contains(&member.entry.name())
+            {
                 continue;
             }
 
-            known.entry(member.entry.fingerprint()).or_insert_with(|| Missed {
+            known.entry(member.entry.fingerprint()).or_insert_with(|| FailedFirstAttempt {
                 entry: member.entry.clone(),
-                due_at: since.max(fact.accepted_at),
+                due_at: since.max(snapshot.accepted_at),
                 failed_at: now,
                 error: error.clone(),
             });
         }
     }
 
-    pub fn take(&self) -> MissedByIntegration {
+    pub fn take(&self) -> FailedByIntegration {
         mem::take(&mut self.0.lock())
     }
 }

@@ -19,7 +19,7 @@ use crate::{
     pipeline::{
         grouping::{
             group::{Group, GroupState, Pending},
-            logs::Candidate,
+            logs::IntegrationEntry,
             members::{Members, Role},
             observer::Observer,
             target::Target,
@@ -27,7 +27,7 @@ use crate::{
         notify::{
             Peer,
             decide::{Wait, WaitReason},
-            due::{Dedup, Standing},
+            due::{Dedup, DedupStatus},
             owed::FailureKind,
         },
         parts::DispatcherParts,
@@ -42,7 +42,7 @@ use crate::{
 const PREPARED_ALERTS_MAX: usize = 1000;
 
 /// Updates a group's [`Pending`] records at each flush and at the end of each attempt.
-pub(crate) struct Bookkeeper {
+pub(crate) struct PendingTracker {
     clock: Clock,
     nflog: Arc<Nflog>,
     peer: Peer,
@@ -51,9 +51,9 @@ pub(crate) struct Bookkeeper {
     observer: Arc<dyn Observer>,
 }
 
-impl Bookkeeper {
+impl PendingTracker {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, observer: Arc<dyn Observer>) -> Self {
-        Bookkeeper {
+        PendingTracker {
             clock: parts.clock.clone(),
             nflog: parts.nflog.clone(),
             peer: parts.peer.clone(),
@@ -70,27 +70,35 @@ impl Bookkeeper {
         group: &Arc<Group>,
         state: &mut GroupState,
         found: &Evaluation,
-        candidate: &Candidate,
+        integration_entry: &IntegrationEntry,
         span: &Span,
     ) -> Option<Attempt> {
-        let Candidate { integration, key, entry } = candidate;
-        let dedup = candidate.dedup(found.now);
-        let new = found.facts.iter().filter(|fact| dedup.standing(fact).0 == Standing::NewFiring).map(|fact| fact.hash);
+        let IntegrationEntry { integration, key, entry } = integration_entry;
+        let dedup = integration_entry.dedup(found.now);
+        let new = found
+            .snapshots
+            .iter()
+            .filter(|snapshot| dedup.dedup_status(snapshot).0 == DedupStatus::NewFiring)
+            .map(|snapshot| snapshot.hash);
         let until = self.end_of_retries(state, found.now);
         let interval = state.route.route.group_interval;
-        let has_live =
-            state.members.iter().zip(&found.facts).any(|(member, fact)| !member.is_stored && !fact.phase.is_over());
+        let has_live = state
+            .members
+            .iter()
+            .zip(&found.snapshots)
+            .any(|(member, snapshot)| !member.only_on_disk && !snapshot.phase.is_over());
 
         let pending = state.pending_mut(key);
-        let has_news = pending.owed.add(new, entry.as_deref(), until);
-        let last_call = pending.owed.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
+        let has_new_firing = pending.undelivered.add(new, entry.as_deref(), until);
+        let last_attempt_at =
+            pending.undelivered.first_deadline(entry.as_deref()).filter(|first| *first + interval / 2 < until);
         let awaits_end = integration.send_resolved && entry.as_deref().is_some_and(LogEntry::is_open);
         pending.outlives_group = !has_live && !awaits_end;
         pending.refused_logins = 0;
         pending.is_suspended = false;
         pending.has_tried_forms = false;
 
-        let given_up = pending.owed.take_given_up(entry.as_deref(), self.clock.monotonic());
+        let given_up = pending.undelivered.take_given_up(entry.as_deref(), self.clock.monotonic());
         self.observer.never_delivered(group, state, integration, &given_up);
 
         let target = Target {
@@ -99,11 +107,11 @@ impl Bookkeeper {
             integration: integration.clone(),
             key: key.clone(),
         };
-        let is_over = found.facts.iter().all(|fact| fact.phase.is_over() || fact.is_muted());
-        let mut attempt = self.deliveries.submit(target, has_news, last_call, is_over, span)?;
+        let is_over = found.snapshots.iter().all(|snapshot| snapshot.phase.is_over() || snapshot.is_muted());
+        let mut attempt = self.deliveries.submit(target, has_new_firing, last_attempt_at, is_over, span)?;
 
         attempt.flush = Some(state.flushes);
-        if found.facts.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
+        if found.snapshots.len() <= PREPARED_ALERTS_MAX || state.route.integrations.len() == 1 {
             attempt.prepared = Some(self.composer.content(&attempt.target, state, found, entry.clone(), None));
         }
         Some(attempt)
@@ -120,16 +128,16 @@ impl Bookkeeper {
 
     /// Handles a flush that found nothing due for the integration: clears its pending record, and wakes a waiting
     /// delivery so that it can end.
-    pub fn withdraw(&self, group: &Group, state: &mut GroupState, candidate: &Candidate) {
-        let Candidate { key, integration, entry } = candidate;
-        if self.settle(group, state, integration, key, entry.as_deref()) {
+    pub fn withdraw(&self, group: &Group, state: &mut GroupState, integration_entry: &IntegrationEntry) {
+        let IntegrationEntry { key, integration, entry } = integration_entry;
+        if self.clear_pending(group, state, integration, key, entry.as_deref()) {
             self.deliveries.wake(key);
         }
     }
 
     /// Removes the integration's pending record because nothing is due, and reports the firings that were never
     /// delivered. Returns whether there was a record.
-    fn settle(
+    fn clear_pending(
         &self,
         group: &Group,
         state: &mut GroupState,
@@ -137,16 +145,16 @@ impl Bookkeeper {
         key: &LogKey,
         entry: Option<&LogEntry>,
     ) -> bool {
-        let Some(place) = state.pending.iter().position(|pending| pending.key == *key) else { return false };
-        let pending = &mut state.pending[place];
-        let given_up = pending.owed.take_given_up(entry, self.clock.monotonic());
+        let Some(index) = state.pending.iter().position(|pending| pending.key == *key) else { return false };
+        let pending = &mut state.pending[index];
+        let given_up = pending.undelivered.take_given_up(entry, self.clock.monotonic());
 
         // The record stays while peers may still deliver a firing that was rejected here. A later flush reports the
         // result.
-        if pending.owed.keep_refused(entry) {
+        if pending.undelivered.keep_refused(entry) {
             pending.outlives_group = true;
         } else {
-            state.pending.swap_remove(place);
+            state.pending.swap_remove(index);
             state.pending.shrink_to_fit();
         }
 
@@ -168,14 +176,14 @@ impl Bookkeeper {
         let state = &mut *group.lock();
         let entry = self.nflog.peek(key);
         if integration.is_watched {
-            self.deliveries.missed.note(attempt, outcome, state, entry.as_deref(), &self.clock);
+            self.deliveries.failed_first_attempts.note(attempt, outcome, state, entry.as_deref(), &self.clock);
         }
 
         let Some(pending) = state.pending.iter_mut().find(|pending| pending.key == *key) else {
             return self.deliveries.finish(attempt, outcome, false);
         };
 
-        let has_given_up = self.book_failure(pending, attempt, outcome);
+        let has_given_up = self.record_failure(pending, attempt, outcome);
 
         // Example: a slow request with "firing" lasts from 0 s to 70 s, and the flush at 60 s finds the alert resolved.
         // Alertmanager sends the resolution at 70 s.
@@ -188,16 +196,16 @@ impl Bookkeeper {
         }
 
         let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
-        let has_firings_left = has_flushed_since && pending.owed.first_deadline(entry.as_deref()).is_some();
+        let has_firings_left = has_flushed_since && pending.undelivered.first_deadline(entry.as_deref()).is_some();
         let has_muted_left = matches!(outcome, Outcome::Notified { .. })
             && attempt.request.as_ref().is_some_and(|request| request.has_suspended);
         let goes_on = has_ends_left || has_firings_left || has_muted_left;
 
         // In a group that has started over, the first flush clears the pending record.
         let has_started_over = !state.removed && state.schedule.flushed_at().is_none();
-        let may_owe_more = goes_on || has_flushed_since || has_started_over;
-        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !may_owe_more {
-            self.settle(group, state, integration, key, entry.as_deref());
+        let may_have_more_due = goes_on || has_flushed_since || has_started_over;
+        if matches!(outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) && !may_have_more_due {
+            self.clear_pending(group, state, integration, key, entry.as_deref());
         }
 
         let follow_up = self.deliveries.finish(attempt, outcome, goes_on);
@@ -210,7 +218,7 @@ impl Bookkeeper {
 
     /// Records in `pending` that this node's request has failed, or that it waits for a failing peer. Other outcomes
     /// are ignored. Returns whether a firing was given up as a result.
-    fn book_failure(&self, pending: &mut Pending, attempt: &Attempt, outcome: &Outcome) -> bool {
+    fn record_failure(&self, pending: &mut Pending, attempt: &Attempt, outcome: &Outcome) -> bool {
         match (outcome, &attempt.request) {
             (Outcome::Failed(failure), Some(request)) => {
                 let answer = match failure.cut_off {
@@ -220,12 +228,12 @@ impl Bookkeeper {
                 };
                 pending.is_shortened &= failure.is_retried();
                 pending.has_tried_forms |= failure.error.may_be_content && failure.error.retry;
-                pending.owed.failed(&request.alerts, request.began, answer)
+                pending.undelivered.failed(&request.alerts, request.began, answer)
             }
             // Only a failure ends the retries of a firing, and this node makes no request while a peer retries. So the
             // wait counts as a failed request, and both nodes give the firing up at the same time.
             (Outcome::Wait(Wait { reason: WaitReason::PeerRetries, .. }), _) => {
-                pending.owed.failed(&[], self.clock.monotonic(), FailureKind::Error)
+                pending.undelivered.failed(&[], self.clock.monotonic(), FailureKind::Error)
             }
             _ => false,
         }
@@ -236,9 +244,9 @@ impl Bookkeeper {
 fn lacks_an_end(entry: Option<&LogEntry>, members: &Members, now: Time) -> bool {
     let dedup = Dedup::new(entry, None, now);
     members.iter().filter(|member| member.may_leave() && !member.muted).any(|member| {
-        let (standing, fact) = dedup.standing(&member.fact_without_hold(now));
+        let (dedup_status, snapshot) = dedup.dedup_status(&member.snapshot_without_hold(now));
         // An idle alert that has merely expired does not count: its resolution may be held back because a post may have
         // been missed.
-        standing.is_end() && (member.role == Role::Over || fact.phase == Phase::Ended)
+        dedup_status.is_end() && (member.role == Role::Over || snapshot.phase == Phase::Ended)
     })
 }

@@ -36,7 +36,7 @@ pub(crate) struct Permit {
     /// The total timeout of the request.
     pub limit: Duration,
     /// The lease of this node's claim: how long the peers wait for the request.
-    pub believed: Duration,
+    pub claim_lease: Duration,
 }
 
 /// The state of a request that is still connecting, and has let the peers try meanwhile. The request cannot write its
@@ -44,7 +44,7 @@ pub(crate) struct Permit {
 struct Loan {
     _hold: Hold,
     /// The time from which the request may write its message without the peers' consent.
-    floor: Instant,
+    send_deadline: Instant,
 }
 
 impl Permit {
@@ -78,7 +78,7 @@ impl Permit {
                 return Failure::new(retry::cut_off(self.limit), Some(CutOff::AtLimit));
             }
 
-            let Some(Loan { floor, .. }) = &mut loan else {
+            let Some(Loan { send_deadline, .. }) = &mut loan else {
                 loan = self.lend(target, content, connecting, began);
                 continue;
             };
@@ -86,10 +86,10 @@ impl Permit {
                 return Failure::new(retry::overtaken(now - began), None);
             }
 
-            let peer_sends = self.peer.outlook(&target.key, content.log_count()).in_flight_until.is_some();
+            let peer_sends = self.peer.peer_attempts(&target.key, content.log_count()).in_flight_until.is_some();
             if connecting.is_waiting() || peer_sends {
-                *floor = now + FLOOR_SLACK;
-            } else if self.take_back(target, content, *floor).await {
+                *send_deadline = now + FLOOR_SLACK;
+            } else if self.take_back(target, content, *send_deadline).await {
                 loan = None;
             }
         }
@@ -107,25 +107,26 @@ impl Permit {
             retry_at: began + self.peer.position().peer_timeout,
             hand_over: HandOver::InTurn,
             permanent: false,
-            is_takeover: content.is_takeover,
+            posted_elsewhere: content.posted_elsewhere,
             given_up: false,
             limit: self.limit,
             log_count: content.log_count(),
         };
         self.peer.end(&target.key, AttemptEnd::Failed(failing));
-        Some(Loan { _hold: hold, floor: self.clock.monotonic() + FLOOR_SLACK })
+        Some(Loan { _hold: hold, send_deadline: self.clock.monotonic() + FLOOR_SLACK })
     }
 
     /// Asks the peers again, once the request has connected. Returns whether this node has the claim and may write its
     /// message. After `send_deadline` it needs no consent, unless a peer is sending or has delivered.
-    async fn take_back(&self, target: &Target, content: &Content, floor: Instant) -> bool {
-        self.peer.ask(question(target, content, self.believed, self.clock.now())).await;
+    async fn take_back(&self, target: &Target, content: &Content, send_deadline: Instant) -> bool {
+        self.peer.ask(question(target, content, self.claim_lease, self.clock.now())).await;
 
         let log_count = self.log_count(target);
-        let is_overdue = self.clock.monotonic() >= floor
+        let is_overdue = self.clock.monotonic() >= send_deadline
             && log_count <= content.log_count()
-            && self.peer.outlook(&target.key, log_count).in_flight_until.is_none();
-        let step = if is_overdue { Step::Force { log_count, limit: self.believed } } else { Step::Begin { log_count } };
+            && self.peer.peer_attempts(&target.key, log_count).in_flight_until.is_none();
+        let step =
+            if is_overdue { Step::Force { log_count, limit: self.claim_lease } } else { Step::Begin { log_count } };
 
         let has_claim = self.peer.step(&target.key, step);
         if !has_claim {
@@ -149,8 +150,8 @@ pub(super) fn question(target: &Target, content: &Content, limit: Duration, now:
         key: target.key.clone(),
         route: target.route.index.0 as usize,
         group: target.group.fingerprint,
-        seen: content.seen.clone(),
-        alerts: target.group.lock().marks(content.seen.as_deref(), now),
+        prior_entry: content.prior_entry.clone(),
+        alerts: target.group.lock().alert_summaries(content.prior_entry.as_deref(), now),
         limit,
     }
 }

@@ -18,7 +18,7 @@ use tokio::{sync::Notify, time::Instant};
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
     episodes::Episodes,
-    missed::MissedFirings,
+    missed::FailedFirstAttempts,
     refusals::Refusals,
     state::{Action, Delivery, DeliveryStatus, Event, Stage},
 };
@@ -40,8 +40,8 @@ use crate::{
         notify::{
             Peer, Progress, Reason,
             decide::WaitReason,
-            floor::Floor,
-            lanes::{Lane, Lanes},
+            floor::SendDeadline,
+            lanes::{AttemptLimiter, IntegrationKey},
             peer::{AttemptEnd, Failing, HandOver},
             retry::{self, BackOff, Failures},
         },
@@ -68,13 +68,13 @@ pub(crate) struct Deliveries {
     timers: Arc<Timers>,
     started: Instant,
     jobs: Mutex<Jobs>,
-    pub missed: MissedFirings,
+    pub failed_first_attempts: FailedFirstAttempts,
     /// Signalled when the last running attempt releases its slot.
     idle: Notify,
 }
 
 struct Jobs {
-    lanes: Lanes<LogKey>,
+    limiter: AttemptLimiter<LogKey>,
     by_key: HashMap<LogKey, Job>,
     refusals: Refusals,
     stopped: bool,
@@ -110,7 +110,7 @@ impl Job {
             deferred_until: delivery.deferred_until(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
-            floor: delivery.floor(),
+            send_deadline: delivery.send_deadline(),
             delay: delivery.delay(),
             is_forced: false,
             trace: self.trace.clone(),
@@ -133,12 +133,12 @@ impl Deliveries {
             timers,
             started: parts.clock.monotonic(),
             jobs: Mutex::new(Jobs {
-                lanes: Lanes::new(parts.open_files_max),
+                limiter: AttemptLimiter::new(parts.open_files_max),
                 by_key: HashMap::new(),
                 refusals: Refusals::default(),
                 stopped: false,
             }),
-            missed: MissedFirings::default(),
+            failed_first_attempts: FailedFirstAttempts::default(),
             idle: Notify::new(),
         }
     }
@@ -152,8 +152,8 @@ impl Deliveries {
     pub fn submit(
         &self,
         target: Target,
-        has_news: bool,
-        last_call: Option<Instant>,
+        has_new_firing: bool,
+        last_attempt_at: Option<Instant>,
         is_over: bool,
         flush_span: &Span,
     ) -> Option<Attempt> {
@@ -164,18 +164,18 @@ impl Deliveries {
             job.group = target.group;
             job.is_over = is_over;
 
-            let fires_again = !is_over && jobs.lanes.stop_sharing(&target.integration.lane, &target.key);
-            let own_turn = (has_news || fires_again).then(|| now + self.peer.position().wait);
-            let urged = last_call.or(own_turn);
+            let fires_again = !is_over && jobs.limiter.stop_sharing(&target.integration.integration_key, &target.key);
+            let own_turn = (has_new_firing || fires_again).then(|| now + self.peer.position().wait);
+            let retry_by = last_attempt_at.or(own_turn);
             let group_interval = target.route.route.group_interval;
-            self.handle(&mut jobs, &target.key, Event::Flushed { has_news, urged, group_interval });
+            self.handle(&mut jobs, &target.key, Event::Flushed { has_new_firing, retry_by, group_interval });
             return None;
         }
 
-        let floor = self.floor_from(now, &target.integration);
-        let has_slot = self.take_slot(&mut jobs, &target, floor);
+        let send_deadline = self.send_deadline_from(now, &target.integration);
+        let has_slot = self.take_slot(&mut jobs, &target, send_deadline);
         let job = jobs.by_key.entry(target.key.clone()).or_insert(Job {
-            delivery: Delivery::new(now, floor),
+            delivery: Delivery::new(now, send_deadline),
             episodes: Episodes::default(),
             group: target.group.clone(),
             integration: target.integration.clone(),
@@ -212,8 +212,8 @@ impl Deliveries {
         };
 
         let mut jobs = self.jobs.lock();
-        let floor = jobs.by_key.get(key)?.delivery.floor();
-        let has_slot = self.take_slot(&mut jobs, &target, floor);
+        let send_deadline = jobs.by_key.get(key)?.delivery.send_deadline();
+        let has_slot = self.take_slot(&mut jobs, &target, send_deadline);
         let job = jobs.by_key.get_mut(key)?;
         job.delivery.on(Event::Resumed, self.clock.monotonic());
         if !has_slot {
@@ -227,7 +227,7 @@ impl Deliveries {
     /// starts ahead of its turn.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
-        let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.floor().at() <= now;
+        let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.send_deadline().at() <= now;
         let group = self.jobs.lock().by_key.get(key).filter(is_overdue)?.group.clone();
         let target = Target::find(group, key)?;
 
@@ -235,8 +235,8 @@ impl Deliveries {
         if jobs.stopped || jobs.by_key.get(key)?.delivery.stage() != Stage::Queued {
             return None;
         }
-        if !jobs.lanes.force(&target.integration.lane, key) {
-            self.timers.set(now + LANE_WAIT_MAX, Timer::Floor(Box::new(key.clone())));
+        if !jobs.limiter.force(&target.integration.integration_key, key) {
+            self.timers.set(now + LANE_WAIT_MAX, Timer::SendDeadline(Box::new(key.clone())));
             return None;
         }
 
@@ -253,7 +253,7 @@ impl Deliveries {
                 return None;
             }
 
-            let (lane, key) = jobs.lanes.start_next(self.clock.monotonic())?;
+            let (integration_key, key) = jobs.limiter.start_next(self.clock.monotonic())?;
             self.count_running(&jobs);
             let group = jobs.by_key.get(&key).map(|job| job.group.clone());
 
@@ -268,7 +268,7 @@ impl Deliveries {
             jobs.remove(&key);
             self.peer.end(&key, AttemptEnd::NotDue);
             drop(jobs);
-            self.release_slot(&lane);
+            self.release_slot(&integration_key);
         }
     }
 
@@ -295,13 +295,13 @@ impl Deliveries {
         let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
         if let Some(Job { delivery, episodes, .. }) = jobs.by_key.get_mut(key) {
-            delivery.on(Event::AttemptEnded { floor: attempt.floor, delay: attempt.delay }, now);
+            delivery.on(Event::AttemptEnded { send_deadline: attempt.send_deadline, delay: attempt.delay }, now);
             follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
 
         let end = match outcome {
             Outcome::Notified { .. } => {
-                for failed in jobs.lanes.succeeded(&integration.lane, key) {
+                for failed in jobs.limiter.succeeded(&integration.integration_key, key) {
                     self.handle(jobs, &failed, Event::ReceiverIsBack);
                 }
                 AttemptEnd::Notified
@@ -325,7 +325,7 @@ impl Deliveries {
         match jobs.by_key.get_mut(key) {
             Some(job) if matches!(job.delivery.stage(), Stage::Asleep(_)) => {}
             Some(job) if goes_on => {
-                job.delivery = Delivery::new(now, self.floor_from(now, integration));
+                job.delivery = Delivery::new(now, self.send_deadline_from(now, integration));
                 job.episodes = Episodes::default();
                 self.handle(jobs, key, Event::Waits(now));
             }
@@ -344,21 +344,21 @@ impl Deliveries {
     /// or removed.
     pub fn reloaded(&self, epoch: &Epoch) {
         let mut jobs = self.jobs.lock();
-        jobs.lanes.reset();
+        jobs.limiter.reset();
 
-        let settings: HashSet<_> = epoch.integrations().map(|one| (&one.lane, one.settings_hash)).collect();
-        let has_changed = |old: &IntegrationInfo| !settings.contains(&(&old.lane, old.settings_hash));
+        let settings: HashSet<_> = epoch.integrations().map(|one| (&one.integration_key, one.settings_hash)).collect();
+        let has_changed = |old: &IntegrationInfo| !settings.contains(&(&old.integration_key, old.settings_hash));
         let all: Vec<_> = jobs.by_key.iter().map(|(key, job)| (key.clone(), has_changed(&job.integration))).collect();
         for (key, has_changed) in all {
             self.handle(&mut jobs, &key, Event::Reloaded { has_changed });
         }
     }
 
-    pub fn release_slot(&self, lane: &Lane) {
+    pub fn release_slot(&self, integration_key: &IntegrationKey) {
         let mut jobs = self.jobs.lock();
-        jobs.lanes.leave(lane);
+        jobs.limiter.leave(integration_key);
         self.count_running(&jobs);
-        if jobs.lanes.running() == 0 {
+        if jobs.limiter.running() == 0 {
             self.idle.notify_waiters();
         }
     }
@@ -415,8 +415,8 @@ impl Deliveries {
 
     /// Frees the capacity that an alert storm has left behind.
     pub fn shrink(&self) {
-        let Jobs { lanes, by_key, refusals, .. } = &mut *self.jobs.lock();
-        lanes.shrink();
+        let Jobs { limiter, by_key, refusals, .. } = &mut *self.jobs.lock();
+        limiter.shrink();
         refusals.prune(self.clock.monotonic(), |key| self.notified_at(key));
         if by_key.capacity() > 4 * by_key.len().max(64) {
             by_key.shrink_to(2 * by_key.len());
@@ -432,7 +432,7 @@ impl Deliveries {
     pub async fn until_idle(&self) {
         loop {
             let idle = self.idle.notified();
-            if self.jobs.lock().lanes.running() == 0 {
+            if self.jobs.lock().limiter.running() == 0 {
                 return;
             }
             idle.await;
@@ -440,43 +440,46 @@ impl Deliveries {
     }
 
     /// Returns the send deadline of a notification that becomes due at `due`.
-    fn floor_from(&self, due: Instant, integration: &IntegrationInfo) -> Floor {
+    fn send_deadline_from(&self, due: Instant, integration: &IntegrationInfo) -> SendDeadline {
         let settled = if self.peer.is_alone() { due } else { due.max(self.started + ALERTMANAGER_SETTLES) };
-        Floor::new(settled + self.peer.position().wait, integration.timeout)
+        SendDeadline::new(settled + self.peer.position().wait, integration.timeout)
     }
 
     /// Takes a slot for an attempt and returns `true`. If none is free, queues the delivery, sets its timers, and
     /// returns `false`.
-    fn take_slot(&self, jobs: &mut Jobs, target: &Target, floor: Floor) -> bool {
+    fn take_slot(&self, jobs: &mut Jobs, target: &Target, send_deadline: SendDeadline) -> bool {
         if jobs.stopped {
             return false;
         }
 
         let now = self.clock.monotonic();
-        let has_slot = jobs.lanes.enter(&target.integration.lane, &target.key, now);
+        let has_slot = jobs.limiter.enter(&target.integration.integration_key, &target.key, now);
         if has_slot {
             self.count_running(jobs);
         } else {
             self.metrics.notifications_in_flight_limit_reached_total.inc();
-            self.timers.set(now + LANE_WAIT_MAX, Timer::Lanes);
-            self.timers.set(floor.at().max(now + 2 * LANE_WAIT_MAX), Timer::Floor(Box::new(target.key.clone())));
+            self.timers.set(now + LANE_WAIT_MAX, Timer::QueuedAttempts);
+            self.timers.set(
+                send_deadline.at().max(now + 2 * LANE_WAIT_MAX),
+                Timer::SendDeadline(Box::new(target.key.clone())),
+            );
         }
         has_slot
     }
 
     fn count_running(&self, jobs: &Jobs) {
-        self.metrics.notifications_in_flight.set(i64::try_from(jobs.lanes.running()).unwrap_or(i64::MAX));
+        self.metrics.notifications_in_flight.set(i64::try_from(jobs.limiter.running()).unwrap_or(i64::MAX));
     }
 
     /// Records `failure`, and schedules the retry if there is one. Returns what the peers need to know; `None` if the
     /// delivery has ended.
     fn fail(&self, jobs: &mut Jobs, attempt: &Attempt, failure: &Failure) -> Option<Failing> {
         let Attempt { target, request, .. } = attempt;
-        let is_takeover = request.as_ref().is_some_and(|request| request.is_takeover);
-        let is_page = request.as_ref().and_then(|request| request.reason).is_some_and(Reason::is_page);
+        let posted_elsewhere = request.as_ref().is_some_and(|request| request.posted_elsewhere);
+        let has_new_firing = request.as_ref().and_then(|request| request.reason).is_some_and(Reason::is_page);
 
         let key = &target.key;
-        let lane = &target.integration.lane;
+        let integration_key = &target.integration.integration_key;
         let interval = target.route.route.group_interval;
         let now = self.clock.monotonic();
         let log_count = self.notifications_logged(key);
@@ -495,7 +498,7 @@ impl Deliveries {
                 retry_at: now + self.peer.position().peer_timeout,
                 hand_over: HandOver::InTurn,
                 permanent: true,
-                is_takeover,
+                posted_elsewhere,
                 given_up: false,
                 limit: delivery.failures().attempt_limit,
                 log_count,
@@ -506,28 +509,28 @@ impl Deliveries {
         // of a new firing alert is shortened until it gets as many attempts as they would make.
         let position = self.peer.position();
         let peers = position.others.min(PEERS_COUNTED_MAX);
-        let senders = if is_page && retry::allows_haste(&failure.error) { 1 + peers } else { 1 };
-        let back_off = BackOff { longest: retry::longest_wait(interval), senders };
+        let nodes = if has_new_firing && retry::allows_fast_retry(&failure.error) { 1 + peers } else { 1 };
+        let back_off = BackOff { longest: retry::longest_wait(interval), nodes };
 
-        let elsewhere = self.peer.outlook(key, log_count).failures;
-        delivery.on(Event::Failed { failure, elsewhere, back_off, random: self.random.unit_f64() }, now);
+        let peer_failures = self.peer.peer_attempts(key, log_count).failures;
+        delivery.on(Event::Failed { failure, peer_failures, back_off, random: self.random.unit_f64() }, now);
 
         let failures = delivery.failures();
         let mut retry_at = if failure.repeats_login { now + LOGIN_PAUSE } else { failures.retry_at.unwrap_or(now) };
         if *is_over && failures.count() >= FAILURES_UNTIL_SHARED {
-            retry_at = jobs.lanes.share_probe(lane, key, retry_at);
+            retry_at = jobs.limiter.share_probe(integration_key, key, retry_at);
         }
 
         let turns = position.wait + back_off.longest * peers;
-        let floor = Floor::new(retry_at + turns, target.integration.timeout);
-        jobs.lanes.failed(lane, key);
-        self.handle(jobs, key, Event::Retries { failure, retry_at, floor });
+        let send_deadline = SendDeadline::new(retry_at + turns, target.integration.timeout);
+        jobs.limiter.failed(integration_key, key);
+        self.handle(jobs, key, Event::Retries { failure, retry_at, send_deadline });
 
         Some(Failing {
             retry_at,
             hand_over: hand_over_after(failure),
             permanent: false,
-            is_takeover,
+            posted_elsewhere,
             given_up: failure.cut_off == Some(CutOff::Outdated),
             limit: jobs.by_key.get(key)?.delivery.failures().attempt_limit,
             log_count,
@@ -541,7 +544,7 @@ impl Deliveries {
             retry_at: self.clock.monotonic(),
             hand_over: HandOver::AtOnce,
             permanent: false,
-            is_takeover: false,
+            posted_elsewhere: false,
             given_up: true,
             limit: Failures::default().attempt_limit,
             log_count,
@@ -573,7 +576,7 @@ fn hand_over_after(failure: &Failure) -> HandOver {
 impl Jobs {
     fn remove(&mut self, key: &LogKey) {
         if let Some(job) = self.by_key.remove(key) {
-            self.lanes.forget(&job.integration.lane, key);
+            self.limiter.forget(&job.integration.integration_key, key);
         }
     }
 }

@@ -31,7 +31,7 @@ use crate::{
 const LARGE_BYTES: usize = 1 << 20;
 
 /// The number of semaphore permits that stand for the whole memory budget, whatever its current size is.
-const ROOM_PARTS: u32 = 1024;
+const MEMORY_PARTS: u32 = 1024;
 
 /// The number of attempts that a cluster makes in one flush if a mail server refuses the login. Each node makes one,
 /// and the first node makes the rest. Nodes do not tell each other the error, so each node of a larger cluster tries
@@ -40,34 +40,34 @@ const LOGINS_PER_FLUSH: u32 = 3;
 
 /// The memory that is reserved for one large message. Dropping it returns freed memory to the operating system, before
 /// the next message can reserve any.
-pub(crate) struct RoomPermit<'a> {
+pub(crate) struct MemoryPermit<'a> {
     _parts: SemaphorePermit<'a>,
 }
 
-impl Drop for RoomPermit<'_> {
+impl Drop for MemoryPermit<'_> {
     fn drop(&mut self) {
         allocator::purge();
     }
 }
 
 /// Makes the requests to integrations, and classifies their results.
-pub(crate) struct Sender {
+pub(crate) struct SendStage {
     clock: Clock,
     alerts: Arc<Alerts>,
     /// Limits the large messages in flight, so that their alerts together fit into the memory budget.
-    room: Semaphore,
+    memory: Semaphore,
     nflog: Arc<Nflog>,
     peer: Peer,
     deliveries: Arc<Deliveries>,
     abandon: watch::Sender<bool>,
 }
 
-impl Sender {
+impl SendStage {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
-        Sender {
+        SendStage {
             clock: parts.clock.clone(),
             alerts: parts.alerts.clone(),
-            room: Semaphore::new(ROOM_PARTS as usize),
+            memory: Semaphore::new(MEMORY_PARTS as usize),
             nflog: parts.nflog.clone(),
             peer: parts.peer.clone(),
             deliveries,
@@ -86,22 +86,22 @@ impl Sender {
 
     /// Reserves memory for the message of `attempt`. Returns `None` if the message is small or memory is plentiful. It
     /// has to wait only if a group that fills much of the budget goes to several integrations.
-    pub async fn room_for(&self, attempt: &mut Attempt) -> Option<RoomPermit<'_>> {
+    pub async fn reserve_memory(&self, attempt: &mut Attempt) -> Option<MemoryPermit<'_>> {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
         }
 
         let bytes: usize = attempt.target.group.lock().members.iter().map(|member| member.entry.weight()).sum();
-        let part_bytes = (self.alerts.memory_max() / ROOM_PARTS as usize).max(1);
-        let parts = u32::try_from(bytes / part_bytes).unwrap_or(u32::MAX).min(ROOM_PARTS);
+        let part_bytes = (self.alerts.memory_max() / MEMORY_PARTS as usize).max(1);
+        let parts = u32::try_from(bytes / part_bytes).unwrap_or(u32::MAX).min(MEMORY_PARTS);
 
         let waits_since = self.clock.monotonic();
-        let room = if bytes < LARGE_BYTES { None } else { self.room.acquire_many(parts).await.ok() };
+        let memory = if bytes < LARGE_BYTES { None } else { self.memory.acquire_many(parts).await.ok() };
         if attempt.prepared.is_some() && self.clock.monotonic() > waits_since + SLOW_REQUEST {
             attempt.prepared = None;
         }
 
-        room.map(|parts| RoomPermit { _parts: parts })
+        memory.map(|parts| MemoryPermit { _parts: parts })
     }
 
     /// Whether a mail has to go to the accepted recipients now, without the deferred ones. It has to if it has waited
@@ -109,7 +109,7 @@ impl Sender {
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
-        let retried_until = || group.lock().pending(key)?.owed.first_deadline(content.seen.as_deref());
+        let retried_until = || group.lock().pending(key)?.undelivered.first_deadline(content.prior_entry.as_deref());
 
         // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
         // peer.
@@ -164,7 +164,7 @@ impl Sender {
     ) -> Result<(Time, Receipt), Outcome> {
         let failure = match response {
             Response::Accepted(receipt) => {
-                target.integration.pace.lock().add(self.clock.monotonic() - began);
+                target.integration.latencies.lock().add(self.clock.monotonic() - began);
                 return Ok((self.clock.now(), receipt));
             }
             Response::Failed(failure) => Some(failure),
@@ -180,7 +180,7 @@ impl Sender {
         // Resolved alerts, and alerts known only from disk, must not make a message with a new firing too large for its
         // receiver. So the message is tried once more without them.
         let has_ends = target.integration.send_resolved && !content.ends.is_empty();
-        let can_be_shorter = content.is_page() && (content.has_stored || has_ends);
+        let can_be_shorter = content.has_new_firing() && (content.has_only_on_disk || has_ends);
         if can_be_shorter && failure.error.may_be_content && !failure.error.retry {
             failure.is_shortened = true;
             target.group.lock().pending_mut(&target.key).is_shortened = true;
@@ -196,7 +196,7 @@ impl Sender {
     fn count_refused_login(&self, target: &Target) -> bool {
         let position = self.peer.position();
         let state = &mut *target.group.lock();
-        let is_before_flush = self.clock.monotonic() + LOGIN_PAUSE * (position.others + 1) < state.wake;
+        let is_before_flush = self.clock.monotonic() + LOGIN_PAUSE * (position.others + 1) < state.timer_at;
 
         let pending = state.pending_mut(&target.key);
         pending.refused_logins += 1;

@@ -12,7 +12,7 @@ use crate::{
     },
     pipeline::notify::{
         Progress,
-        floor::Floor,
+        floor::SendDeadline,
         retry::{BackOff, Failures},
     },
 };
@@ -23,14 +23,14 @@ pub(crate) struct Delivery {
     /// When the notification became due.
     since: Instant,
     failures: Failures,
-    floor: Floor,
+    send_deadline: SendDeadline,
     /// The longest wait for the cluster's Alertmanagers that has applied so far.
     delay: Duration,
     /// The time by which a flush wants the next request, regardless of any node's backoff; `None` if no flush does.
-    urged: Option<Instant>,
+    retry_by: Option<Instant>,
     /// The earliest time to which `retry_by` can bring the next request forward. The receiver has sent `Retry-After`,
     /// or may still be handling the last request.
-    asked_for: Option<Instant>,
+    earliest_retry: Option<Instant>,
     /// Whether the last request got no answer.
     is_unanswered: bool,
     /// Whether a silence or an inhibition has suspended the delivery since its last failure.
@@ -49,7 +49,7 @@ pub(crate) enum Stage {
     /// attempt's result may be stale.
     Asking { is_woken: bool },
     /// A request is in flight. `lacks_new_firing` says that a flush has found a new firing alert since it began.
-    Sending { began: Instant, lacks_news: bool },
+    Sending { began: Instant, lacks_new_firing: bool },
     /// The delivery waits for the timer that is set for this instant. Its other timers are stale.
     Asleep(Instant),
 }
@@ -59,8 +59,8 @@ pub(crate) enum Event<'a> {
     /// Another flush has found the notification due. `retry_by` is the latest time at which that flush wants the next
     /// request.
     Flushed {
-        has_news: bool,
-        urged: Option<Instant>,
+        has_new_firing: bool,
+        retry_by: Option<Instant>,
         group_interval: Duration,
     },
     /// A peer's attempt, the notification log or the membership has changed, so a wait may be over.
@@ -78,7 +78,7 @@ pub(crate) enum Event<'a> {
     RequestBegins,
     /// The attempt has ended. The delivery keeps its send deadline and its wait for Alertmanagers for the next attempt.
     AttemptEnded {
-        floor: Floor,
+        send_deadline: SendDeadline,
         delay: Duration,
     },
     /// The attempt may not send before this instant.
@@ -88,7 +88,7 @@ pub(crate) enum Event<'a> {
     /// The request has failed, which starts a backoff: see [`Failures::add`].
     Failed {
         failure: &'a Failure,
-        elsewhere: u32,
+        peer_failures: u32,
         back_off: BackOff,
         random: f64,
     },
@@ -96,7 +96,7 @@ pub(crate) enum Event<'a> {
     Retries {
         failure: &'a Failure,
         retry_at: Instant,
-        floor: Floor,
+        send_deadline: SendDeadline,
     },
 }
 
@@ -119,15 +119,15 @@ pub struct DeliveryStatus {
 }
 
 impl Delivery {
-    pub fn new(since: Instant, floor: Floor) -> Self {
+    pub fn new(since: Instant, send_deadline: SendDeadline) -> Self {
         Delivery {
             stage: Stage::Queued,
             since,
             failures: Failures::default(),
-            floor,
+            send_deadline,
             delay: Duration::ZERO,
-            urged: None,
-            asked_for: None,
+            retry_by: None,
+            earliest_retry: None,
             is_unanswered: false,
             was_muted: false,
             deferred_since: None,
@@ -147,8 +147,8 @@ impl Delivery {
         &self.failures
     }
 
-    pub fn floor(&self) -> Floor {
-        self.floor
+    pub fn send_deadline(&self) -> SendDeadline {
+        self.send_deadline
     }
 
     pub fn delay(&self) -> Duration {
@@ -173,27 +173,27 @@ impl Delivery {
     /// Applies `event`, and returns what the caller has to do. This is the only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {
-            Event::Flushed { urged, .. } => self.urged = urged.or(self.urged),
+            Event::Flushed { retry_by, .. } => self.retry_by = retry_by.or(self.retry_by),
             Event::Reloaded { .. } => self.failures.reset(),
             Event::ReceiverIsBack => self.failures.shorten_back_off(),
             Event::Muted => self.was_muted = true,
             Event::Resumed => self.stage = Stage::Queued,
             Event::AttemptBegins => {
                 self.stage = Stage::Asking { is_woken: false };
-                if let Some(at) = self.urged_at() {
+                if let Some(at) = self.effective_retry_by() {
                     self.end_back_off(at.max(now));
                 }
             }
             Event::RequestBegins => {
-                self.stage = Stage::Sending { began: now, lacks_news: false };
-                self.urged.take_if(|at| *at <= now);
+                self.stage = Stage::Sending { began: now, lacks_new_firing: false };
+                self.retry_by.take_if(|at| *at <= now);
             }
-            Event::AttemptEnded { floor, delay } => {
-                self.floor = floor;
+            Event::AttemptEnded { send_deadline, delay } => {
+                self.send_deadline = send_deadline;
                 self.delay = delay;
             }
-            Event::Failed { failure, elsewhere, back_off, random } => {
-                self.failures.add(&failure.error, now, elsewhere, back_off, random);
+            Event::Failed { failure, peer_failures, back_off, random } => {
+                self.failures.add(&failure.error, now, peer_failures, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
                 self.was_throttled |= failure.error.progress == Progress::Throttled;
@@ -213,21 +213,25 @@ impl Delivery {
     /// Applies the part of the effect of `event` that depends on the current stage.
     fn react(&mut self, event: Event<'_>, now: Instant) -> Action {
         match (event, self.stage) {
-            (Event::Flushed { has_news, group_interval, .. }, Stage::Sending { began, lacks_news }) => {
-                let lacks_news = lacks_news || has_news;
-                self.stage = Stage::Sending { began, lacks_news };
+            (Event::Flushed { has_new_firing, group_interval, .. }, Stage::Sending { began, lacks_new_firing }) => {
+                let lacks_new_firing = lacks_new_firing || has_new_firing;
+                self.stage = Stage::Sending { began, lacks_new_firing };
 
                 // An outdated request is cancelled after this time. It doubles with each failure, so that a slow
                 // receiver gets a message in the end.
                 let after = group_interval.max(CUT_OFF_AFTER_MIN).saturating_mul(1 << self.failures.count().min(10));
-                if lacks_news && now + CLOCK_DRIFT >= began + after { Action::CancelRequest } else { Action::None }
+                if lacks_new_firing && now + CLOCK_DRIFT >= began + after {
+                    Action::CancelRequest
+                } else {
+                    Action::None
+                }
             }
             (Event::Reloaded { has_changed: true }, Stage::Sending { .. }) => Action::CancelRequest,
-            (Event::Woken | Event::Flushed { urged: Some(_), .. }, Stage::Asking { .. }) => {
+            (Event::Woken | Event::Flushed { retry_by: Some(_), .. }, Stage::Asking { .. }) => {
                 self.stage = Stage::Asking { is_woken: true };
                 Action::None
             }
-            (Event::Woken | Event::Flushed { urged: Some(_), .. }, Stage::Asleep(until)) if until > now => {
+            (Event::Woken | Event::Flushed { retry_by: Some(_), .. }, Stage::Asleep(until)) if until > now => {
                 self.sleep(now)
             }
             (Event::ReceiverIsBack | Event::Reloaded { .. }, Stage::Asleep(_)) => {
@@ -236,20 +240,22 @@ impl Delivery {
             }
             (Event::Waits(_), Stage::Asking { is_woken: true }) => self.sleep(now),
             (Event::Waits(until), _) => self.sleep(until),
-            (Event::Retries { failure, retry_at, floor }, _) => self.retry(failure, retry_at, floor, now),
+            (Event::Retries { failure, retry_at, send_deadline }, _) => {
+                self.retry(failure, retry_at, send_deadline, now)
+            }
             _ => Action::None,
         }
     }
 
     /// Schedules the retry after `failure`: sleeps until `retry_at`, or until `retry_by` if that is earlier.
-    fn retry(&mut self, failure: &Failure, retry_at: Instant, floor: Floor, now: Instant) -> Action {
+    fn retry(&mut self, failure: &Failure, retry_at: Instant, send_deadline: SendDeadline, now: Instant) -> Action {
         if failure.cut_off == Some(CutOff::AtLimit) {
             self.failures.double_limit();
         }
         self.failures.retry_at = Some(retry_at);
-        self.floor = floor;
+        self.send_deadline = send_deadline;
 
-        self.asked_for = if failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated) {
+        self.earliest_retry = if failure.error.retry_after.is_some() || failure.cut_off == Some(CutOff::Outdated) {
             Some(retry_at)
         } else if failure.error.progress == Progress::Ambiguous {
             // After a request without an answer, the pause lets a peer with a working path ask first.
@@ -258,7 +264,7 @@ impl Delivery {
             None
         };
 
-        let until = self.urged_at().map_or(retry_at, |at| at.clamp(now, retry_at.max(now)));
+        let until = self.effective_retry_by().map_or(retry_at, |at| at.clamp(now, retry_at.max(now)));
         self.sleep(until)
     }
 
@@ -267,15 +273,15 @@ impl Delivery {
         Action::SleepUntil(until)
     }
 
-    fn urged_at(&self) -> Option<Instant> {
-        self.urged.map(|at| at.max(self.asked_for.unwrap_or(at)))
+    fn effective_retry_by(&self) -> Option<Instant> {
+        self.retry_by.map(|at| at.max(self.earliest_retry.unwrap_or(at)))
     }
 
     /// Ends the backoff at `at` at the latest. A node that has not failed has no backoff, so its send deadline stays.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);
-            self.floor.end_back_off(at);
+            self.send_deadline.end_back_off(at);
         }
     }
 
@@ -301,18 +307,18 @@ mod tests {
     use crate::{base::clock::Clock, pipeline::notify::retry};
 
     #[test]
-    fn an_urged_delivery_pauses_only_after_a_request_without_an_answer() {
+    fn a_retry_that_a_flush_brings_forward_pauses_only_after_an_unanswered_request() {
         let now = Clock::system().monotonic();
         let minute = Duration::from_secs(60);
         for (progress, pause) in [(Progress::Ambiguous, RETRY_PAUSE), (Progress::NotSent, Duration::ZERO)] {
-            let floor = Floor::new(now, minute);
-            let mut delivery = Delivery::new(now, floor);
+            let send_deadline = SendDeadline::new(now, minute);
+            let mut delivery = Delivery::new(now, send_deadline);
             delivery.on(Event::RequestBegins, now);
-            delivery.on(Event::Flushed { has_news: true, urged: Some(now), group_interval: minute }, now);
+            delivery.on(Event::Flushed { has_new_firing: true, retry_by: Some(now), group_interval: minute }, now);
 
             let mut failure = Failure::new(retry::cut_off(minute), None);
             failure.error.progress = progress;
-            let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, floor }, now);
+            let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, send_deadline }, now);
             assert_eq!(action, Action::SleepUntil(now + pause));
         }
     }

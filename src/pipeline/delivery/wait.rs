@@ -24,15 +24,15 @@ use crate::{
         grouping::target::Target,
         notify::{
             Peer,
-            decide::{self, Decision, Situation, Task, Wait, WaitReason},
+            decide::{self, Decision, DecisionInput, DueNotification, Wait, WaitReason},
             migration::{self, Precedence},
-            peer::{AttemptEnd, Outlook, Step},
+            peer::{AttemptEnd, PeerAttempts, Step},
         },
         parts::DispatcherParts,
         stages::{
             content::{Composer, Content},
             mute,
-            retried::Retried,
+            retried::BetweenFlushes,
         },
     },
     state::{
@@ -42,7 +42,7 @@ use crate::{
 };
 
 /// Decides for each attempt whether this node sends now, waits, or has nothing left to send.
-pub(crate) struct Arbiter {
+pub(crate) struct WaitStage {
     clock: Clock,
     started_at: Time,
     peer: Peer,
@@ -60,9 +60,9 @@ pub(crate) enum Verdict {
     Wait(Wait),
 }
 
-impl Arbiter {
+impl WaitStage {
     pub fn new(parts: &DispatcherParts) -> Self {
-        Arbiter {
+        WaitStage {
             clock: parts.clock.clone(),
             started_at: parts.clock.now(),
             peer: parts.peer.clone(),
@@ -80,41 +80,41 @@ impl Arbiter {
         }
 
         loop {
-            self.raise_floor(attempt);
+            self.postpone_send_deadline(attempt);
             // An attempt that begins at its send deadline, such as one that slept until then, may still ask once.
-            let deadline = attempt.floor.at().max(self.clock.monotonic() + 2 * QUESTION_LIMIT);
+            let deadline = attempt.send_deadline.at().max(self.clock.monotonic() + 2 * QUESTION_LIMIT);
             let agreed = timeout_at(deadline, self.agree(attempt)).await;
 
-            self.raise_floor(attempt);
-            let floor = attempt.floor.at();
+            self.postpone_send_deadline(attempt);
+            let send_deadline = attempt.send_deadline.at();
             let now = self.clock.monotonic();
             match agreed {
-                Ok(Verdict::Wait(wait)) if now < floor => {
-                    return Verdict::Wait(Wait { until: wait.until.min(floor), ..wait });
+                Ok(Verdict::Wait(wait)) if now < send_deadline => {
+                    return Verdict::Wait(Wait { until: wait.until.min(send_deadline), ..wait });
                 }
-                Err(_) if now < floor => self.peer.end(&attempt.target.key, AttemptEnd::SteppedBack),
+                Err(_) if now < send_deadline => self.peer.end(&attempt.target.key, AttemptEnd::SteppedBack),
                 Ok(Verdict::Wait(_)) | Err(_) => return self.force(attempt).await,
                 Ok(verdict) => return verdict,
             }
         }
     }
 
-    fn outlook(&self, key: &LogKey) -> Outlook {
+    fn peer_attempts(&self, key: &LogKey) -> PeerAttempts {
         if self.peer.is_alone() {
-            return Outlook::default();
+            return PeerAttempts::default();
         }
 
         let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
-        self.peer.outlook(key, log_count)
+        self.peer.peer_attempts(key, log_count)
     }
 
     /// Postpones the attempt's send deadline if a peer has a request in flight, or if this process was paused.
-    fn raise_floor(&self, attempt: &mut Attempt) {
-        if let Some(until) = self.outlook(&attempt.target.key).in_flight_until {
-            attempt.floor.in_flight(until);
+    fn postpone_send_deadline(&self, attempt: &mut Attempt) {
+        if let Some(until) = self.peer_attempts(&attempt.target.key).in_flight_until {
+            attempt.send_deadline.in_flight(until);
         }
         if let Some(at) = self.alerts.pauses().woke_at() {
-            attempt.floor.woke(at, self.alerts.pauses().is_starved());
+            attempt.send_deadline.woke(at, self.alerts.pauses().is_starved());
         }
     }
 
@@ -132,7 +132,7 @@ impl Arbiter {
         }
 
         let log_count = content.log_count();
-        let limit = self.believed(attempt, &content);
+        let limit = self.claim_lease(attempt, &content);
         self.peer.step(&attempt.target.key, Step::Force { log_count, limit });
         attempt.is_forced = true;
         self.go(attempt, content)
@@ -145,7 +145,7 @@ impl Arbiter {
         if let Some(settling) = self.peer.settling() {
             // A process that is paused again and again has to settle anew after each pause. Its send deadline leaves no
             // time for that, so it asks its peers at once.
-            let deadline = attempt.floor.asks_at().unwrap_or(attempt.since);
+            let deadline = attempt.send_deadline.asks_at().unwrap_or(attempt.since);
             if timeout_at(deadline, settling).await.is_err() {
                 attempt.is_forced = true;
             }
@@ -159,9 +159,9 @@ impl Arbiter {
         let mut asked = false;
         let mut rounds = 0;
         loop {
-            let situation = self.situation(attempt, &content, asked);
-            let (decision, floor) = decide::decide(&situation, attempt.floor);
-            attempt.floor = floor;
+            let decision_input = self.decision_input(attempt, &content, asked);
+            let (decision, send_deadline) = decide::decide(&decision_input, attempt.send_deadline);
+            attempt.send_deadline = send_deadline;
 
             match decision {
                 Decision::Skip => return self.nothing_to_send(attempt, content),
@@ -173,7 +173,7 @@ impl Arbiter {
                         return self.go(attempt, content);
                     }
 
-                    if let Some(wait) = decide::after_lost_claim(rounds, situation.now) {
+                    if let Some(wait) = decide::after_lost_claim(rounds, decision_input.now) {
                         return Verdict::Wait(wait);
                     }
                     self.peer.end(key, AttemptEnd::SteppedBack);
@@ -204,7 +204,7 @@ impl Arbiter {
 
     /// Asks all peers once for permission to send `content`, and returns whether all, most or few of them answered.
     async fn ask(&self, attempt: &Attempt, content: &Content) -> Answered {
-        let limit = self.believed(attempt, content);
+        let limit = self.claim_lease(attempt, content);
         let question = permit::question(&attempt.target, content, limit, self.clock.now());
         trace::child("notify.WaitStage.Exec").enter(self.peer.ask(question)).await
     }
@@ -224,39 +224,57 @@ impl Arbiter {
             return Ok(());
         };
 
-        attempt.floor.not_before(until);
+        attempt.send_deadline.not_before(until);
         Err(Wait { until, reason: WaitReason::BackOff })
     }
 
     /// Gathers the inputs of [`decide::decide`]. The wait for the peers depends on when the nodes' turns begin, so this
     /// also updates the attempt's send deadline and its wait for Alertmanagers.
-    fn situation(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> Situation {
-        let Content { reason, log_only, is_takeover, .. } = *content;
+    fn decision_input(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> DecisionInput {
+        let Content { reason, log_only, posted_elsewhere, .. } = *content;
         let predates_node = decide::predates(&content.notification, self.started_at);
-        let task =
-            Task { reason, since: attempt.since, retry_at: attempt.retry_at, log_only, is_takeover, predates_node };
+        let due = DueNotification {
+            reason,
+            since: attempt.since,
+            retry_at: attempt.retry_at,
+            log_only,
+            posted_elsewhere,
+            predates_node,
+        };
         let Target { group, key, .. } = &attempt.target;
-        let outlook = self.outlook(key);
+        let peer_attempts = self.peer_attempts(key);
 
-        let precedence = self.precedence(attempt, content, &outlook);
-        let (begin, floor) = decide::turns_begin(&task, &self.peer.position(), &outlook, precedence, attempt.floor);
-        attempt.floor = floor;
-        attempt.delay = migration::delay(attempt.delay, outlook.delay);
+        let precedence = self.precedence(attempt, content, &peer_attempts);
+        let (begin, send_deadline) =
+            decide::turns_begin(&due, &self.peer.position(), &peer_attempts, precedence, attempt.send_deadline);
+        attempt.send_deadline = send_deadline;
+        attempt.delay = migration::delay(attempt.delay, peer_attempts.delay);
 
-        let others = self.peer.others(key, content.log_count(), begin, attempt.delay);
-        let owed_until = if outlook.retried_until.is_some() {
-            group.lock().pending(key).and_then(|pending| pending.owed.first_deadline(content.seen.as_deref()))
+        let peer_waits = self.peer.peer_waits(key, content.log_count(), begin, attempt.delay);
+        let retry_deadline = if peer_attempts.retried_until.is_some() {
+            group
+                .lock()
+                .pending(key)
+                .and_then(|pending| pending.undelivered.first_deadline(content.prior_entry.as_deref()))
         } else {
             None
         };
 
         let search_until = self.peer.search_until();
-        Situation { now: self.clock.monotonic(), task, outlook, others, owed_until, search_until, asked }
+        DecisionInput {
+            now: self.clock.monotonic(),
+            due,
+            peer_attempts,
+            peer_waits,
+            retry_deadline,
+            search_until,
+            asked,
+        }
     }
 
-    fn precedence(&self, attempt: &Attempt, content: &Content, outlook: &Outlook) -> Precedence {
-        if outlook.follows_alertmanagers
-            && let Some(entry) = &content.seen
+    fn precedence(&self, attempt: &Attempt, content: &Content, peer_attempts: &PeerAttempts) -> Precedence {
+        if peer_attempts.follows_alertmanagers
+            && let Some(entry) = &content.prior_entry
         {
             let own_flush = self.clock.now() - delta(self.clock.monotonic().saturating_duration_since(attempt.since));
             Precedence::of_open_group(entry.due_at, own_flush, attempt.target.route.route.group_interval)
@@ -267,14 +285,14 @@ impl Arbiter {
 
     fn nothing_to_send(&self, attempt: &mut Attempt, content: Content) -> Verdict {
         if let Some(until) = content.ends_wait_until {
-            attempt.floor.in_flight(until);
+            attempt.send_deadline.in_flight(until);
             return Verdict::Wait(Wait { until, reason: WaitReason::Claimed });
         }
 
         let now = self.clock.monotonic();
         if content.has_suspended {
             let until = now + MUTE_CHECK;
-            attempt.floor.not_before(until);
+            attempt.send_deadline.not_before(until);
             return Verdict::Wait(Wait { until, reason: WaitReason::Muted });
         }
         if let Some(wait) = wait_for_first_flush(attempt, now) {
@@ -282,7 +300,7 @@ impl Arbiter {
         }
 
         let held = content.held_until.map(|until| HeldEnds { until, peers: self.peer.members().unreachable });
-        Verdict::NotDue(NotDue { entry: content.seen, held_ends: held.filter(|held| !held.peers.is_empty()) })
+        Verdict::NotDue(NotDue { entry: content.prior_entry, held_ends: held.filter(|held| !held.peers.is_empty()) })
     }
 
     fn go(&self, attempt: &Attempt, content: Content) -> Verdict {
@@ -291,7 +309,7 @@ impl Arbiter {
             peer: self.peer.clone(),
             nflog: self.nflog.clone(),
             limit: self.limit(attempt),
-            believed: self.believed(attempt, &content),
+            claim_lease: self.claim_lease(attempt, &content),
         };
         Verdict::Go(content, permit)
     }
@@ -300,10 +318,10 @@ impl Arbiter {
     /// slow. A receiver that is known to be faster gets no more time than Alertmanager would give it.
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
-        let doubled = attempt.limit.max(self.outlook(key).limit.unwrap_or_default());
+        let doubled = attempt.limit.max(self.peer_attempts(key).limit.unwrap_or_default());
 
-        let plausible = integration.pace.lock().plausible();
-        let limit = match plausible {
+        let timeout_estimate = integration.latencies.lock().timeout_estimate();
+        let limit = match timeout_estimate {
             Some(time) => doubled.min(time.max(ATTEMPT_LIMIT).max(route.route.group_interval)),
             None => doubled,
         };
@@ -316,19 +334,19 @@ impl Arbiter {
     /// The lease is normally the request's timeout. For a new firing alert it is shorter: the peers take over after the
     /// time that the receiver's recent latencies suggest, but not before the peer timeout. No other message is worth
     /// the risk of a duplicate.
-    fn believed(&self, attempt: &Attempt, content: &Content) -> Duration {
+    fn claim_lease(&self, attempt: &Attempt, content: &Content) -> Duration {
         let integration = &attempt.target.integration;
         let limit = self.limit(attempt);
         let least = self.peer.position().peer_timeout.max(integration.timeout);
 
         // A duplicate does no harm if the service merges it with the first request, so a rough estimate will do.
-        let plausible = if integrations::merges_copies(integration.kind()) {
-            Some(integration.pace.lock().estimate())
+        let timeout_estimate = if integrations::merges_copies(integration.kind()) {
+            Some(integration.latencies.lock().estimate())
         } else {
-            integration.pace.lock().plausible()
+            integration.latencies.lock().timeout_estimate()
         };
-        match plausible {
-            Some(time) if content.is_page() && !integration.notifier.is_paced() => {
+        match timeout_estimate {
+            Some(time) if content.has_new_firing() && !integration.notifier.is_paced() => {
                 time.max(least).saturating_sub(CLAIM_OVERDUE).min(limit)
             }
             _ => limit,
@@ -339,8 +357,8 @@ impl Arbiter {
     /// recreated it and it has not been flushed yet.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let target = &attempt.target;
-        let absence = Absence { answered, ..self.alerts.absence() };
-        let outlook = self.outlook(&target.key);
+        let post_gaps = Absence { answered, ..self.alerts.absence() };
+        let peer_attempts = self.peer_attempts(&target.key);
 
         let state = &mut *target.group.lock();
         attempt.flush = Some(state.flushes);
@@ -349,10 +367,10 @@ impl Arbiter {
             return None;
         }
 
-        let found = mute::evaluate(state, &self.composer.silences, &absence, self.clock.now());
-        let seen = self.nflog.peek(&target.key);
-        let retried = Retried { target, state, entry: seen, now: self.clock.monotonic() };
-        Some(retried.content(&self.composer, found, outlook.ends_wait_until))
+        let found = mute::evaluate(state, &self.composer.silences, &post_gaps, self.clock.now());
+        let prior_entry = self.nflog.peek(&target.key);
+        let between_flushes = BetweenFlushes { target, state, entry: prior_entry, now: self.clock.monotonic() };
+        Some(between_flushes.content(&self.composer, found, peer_attempts.ends_wait_until))
     }
 }
 
@@ -369,7 +387,7 @@ fn wait_for_first_flush(attempt: &mut Attempt, now: Instant) -> Option<Wait> {
         return None;
     }
 
-    let until = state.wake.max(now) + SAME_FLUSH.to_std().unwrap_or_default();
-    attempt.floor.not_before(until);
+    let until = state.timer_at.max(now) + SAME_FLUSH.to_std().unwrap_or_default();
+    attempt.send_deadline.not_before(until);
     Some(Wait { until, reason: WaitReason::BackOff })
 }

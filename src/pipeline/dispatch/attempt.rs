@@ -12,8 +12,8 @@ use crate::{
             attempt::{Attempt, NotDue, Outcome},
             permit::Permit,
             queue::Deliveries,
-            send::{self, Sender},
-            wait::{Arbiter, Verdict},
+            send::{self, SendStage},
+            wait::{Verdict, WaitStage},
         },
         notify::Receipt,
         parts::DispatcherParts,
@@ -23,18 +23,18 @@ use crate::{
     state::nflog::Nflog,
 };
 
-pub(super) struct Courier {
-    arbiter: Arbiter,
-    pub sender: Sender,
+pub(super) struct AttemptRunner {
+    wait_stage: WaitStage,
+    pub sender: SendStage,
     nflog: Arc<Nflog>,
     reporter: Arc<Reporter>,
 }
 
-impl Courier {
+impl AttemptRunner {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
-        Courier {
-            arbiter: Arbiter::new(parts),
-            sender: Sender::new(parts, deliveries),
+        AttemptRunner {
+            wait_stage: WaitStage::new(parts),
+            sender: SendStage::new(parts, deliveries),
             reporter,
             nflog: parts.nflog.clone(),
         }
@@ -53,10 +53,10 @@ impl Courier {
     }
 
     async fn notify(&self, attempt: &mut Attempt) -> Outcome {
-        let _room = self.sender.room_for(attempt).await;
+        let _room = self.sender.reserve_memory(attempt).await;
 
         // The wait stage, followed by dedup against the state that the peers have sent.
-        let (mut content, permit) = match self.arbiter.may_notify(attempt).await {
+        let (mut content, permit) = match self.wait_stage.may_notify(attempt).await {
             Verdict::Go(content, permit) => (content, permit),
             Verdict::NotDue(not_due) => return Outcome::NotDue(not_due),
             Verdict::Wait(wait) => return Outcome::Wait(wait),
@@ -72,12 +72,12 @@ impl Courier {
 
         // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not
         // wait for the disk, because a crash before the write causes a duplicate either way.
-        let faults = content.notification.faults.text();
+        let degradations = content.notification.faults.text();
         let cut = content.notification.faults.take_cut();
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         let (entry, _) = self.nflog.record(&attempt.target.key, &record);
-        Outcome::Notified { entry, faults, cut }
+        Outcome::Notified { entry, degradations, cut }
     }
 
     /// Sends `content` to the integration. Returns when the request began, when it was answered, and the receipt. If
@@ -97,12 +97,12 @@ impl Courier {
         let request = &*attempt.request.insert(request);
         if content.log_only {
             Reporter::request_skipped(target, request);
-            return Ok(((request.sent, request.sent), Receipt::default()));
+            return Ok(((request.requested_at, request.requested_at), Receipt::default()));
         }
 
         let call = || self.sender.call(target, content, permit, &cancel, request.began);
         let response = self.reporter.request(target, request, content, call).await;
-        let (done, receipt) = self.sender.end(target, content, request.began, response)?;
-        Ok(((request.sent, done), receipt))
+        let (answered_at, receipt) = self.sender.end(target, content, request.began, response)?;
+        Ok(((request.requested_at, answered_at), receipt))
     }
 }

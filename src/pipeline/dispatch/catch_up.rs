@@ -32,7 +32,7 @@ pub(super) struct CatchUp {
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
     /// When the last completed catch-up began, or `None` before the first.
-    done_at: Mutex<Option<Instant>>,
+    last_run_at: Mutex<Option<Instant>>,
 }
 
 impl CatchUp {
@@ -44,12 +44,12 @@ impl CatchUp {
             placer,
             groups,
             deliveries,
-            done_at: Mutex::default(),
+            last_run_at: Mutex::default(),
         }
     }
 
     pub fn is_needed(&self) -> bool {
-        !self.peer.is_alone() && self.done_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().returned_at())
+        !self.peer.is_alone() && self.last_run_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().returned_at())
     }
 
     /// Asks the peers for their groups, and adopts their flush times. The caller must flush no group meanwhile.
@@ -72,7 +72,7 @@ impl CatchUp {
             }
         }
 
-        *self.done_at.lock() = Some(began);
+        *self.last_run_at.lock() = Some(began);
     }
 
     /// Returns the groups to send to a peer that catches up, leaving out alerts that are only on disk. Returns `None`
@@ -84,24 +84,24 @@ impl CatchUp {
         }
 
         let mut shared = Vec::new();
-        let mut room = SHARED_MAX;
+        let mut remaining = SHARED_MAX;
         for group in &self.groups.all() {
             let state = group.lock();
-            if state.members.iter().all(|member| member.is_stored) {
+            if state.members.iter().all(|member| member.only_on_disk) {
                 continue;
             }
 
-            let confirmed = state.members.iter().filter(|member| !member.is_stored);
-            let ends: Vec<_> = confirmed.filter_map(|member| member.shared(now)).collect();
+            let confirmed = state.members.iter().filter(|member| !member.only_on_disk);
+            let ends: Vec<_> = confirmed.filter_map(|member| member.to_peer_end(now)).collect();
             let size = 1 + ends.len();
-            if size > room {
+            if size > remaining {
                 continue;
             }
 
-            room -= size;
+            remaining -= size;
             shared.push(PeerGroup {
                 id: (state.route.index.0, group.fingerprint.0),
-                times: state.schedule.shared(),
+                times: state.schedule.flush_times(),
                 is_sending: state.pending.iter().any(|pending| self.deliveries.status(&pending.key).is_some()),
                 ends,
             });

@@ -17,7 +17,7 @@ use crate::{
     pipeline::{
         grouping::{group::Group, groups::Groups},
         notify::{
-            due::{Dedup, Fact, Told},
+            due::{AlertSnapshot, Dedup, NotifiedAs},
             mute::{Mute, MuteStages},
         },
         routing::{
@@ -34,13 +34,13 @@ use crate::{
 
 /// What has become of an alert whose delivery has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum UndeliveredStatus {
     /// The alert still fires, and the receiver has not been notified of it.
     Waiting,
     /// The alert has ended, and the receiver was never notified of it.
     Over,
     /// The alert needs no reporting any more: it was delivered, is muted, or is no longer routed to that receiver.
-    Settled,
+    Cleared,
 }
 
 /// The timers of the fallback route that decide when a new `NotificationUndelivered` alert would be sent.
@@ -54,7 +54,7 @@ pub(crate) struct AlarmTimers {
 
 /// A view of the dispatcher's state at `now`, for queries about undelivered alerts. It holds the configuration's read
 /// lock, so a reload waits until it is dropped.
-pub(crate) struct Fates<'a> {
+pub(crate) struct UndeliveredLookup<'a> {
     pub(super) epoch: RwLockReadGuard<'a, Epoch>,
     pub(super) groups: &'a Groups,
     pub(super) nflog: &'a Nflog,
@@ -62,9 +62,9 @@ pub(crate) struct Fates<'a> {
     pub now: Time,
 }
 
-impl Fates<'_> {
+impl UndeliveredLookup<'_> {
     /// Returns the status of `entry`, whose delivery to `watched` failed at `failed_at`.
-    pub fn of(&self, entry: &Entry, watched: &Watched, failed_at: Time) -> Fate {
+    pub fn status_of(&self, entry: &Entry, watched: &Watched, failed_at: Time) -> UndeliveredStatus {
         let alert = entry.alert();
         let fires = entry.may_fire(self.now);
 
@@ -87,14 +87,14 @@ impl Fates<'_> {
         let is_due =
             |route: &RouteInfo| self.group(route, &alert.labels).is_some_and(|group| !group.lock().pending.is_empty());
         if !lacking.into_iter().any(|route| !is_delivered || is_due(route)) {
-            return Fate::Settled;
+            return UndeliveredStatus::Cleared;
         }
 
         match self.mute(&alert.labels) {
-            None if fires => Fate::Waiting,
+            None if fires => UndeliveredStatus::Waiting,
             // An ended alert counts even if it is inhibited now, because the inhibition may have begun after its end.
-            None | Some(Mute::Inhibited { .. }) if !fires => Fate::Over,
-            _ => Fate::Settled,
+            None | Some(Mute::Inhibited { .. }) if !fires => UndeliveredStatus::Over,
+            _ => UndeliveredStatus::Cleared,
         }
     }
 
@@ -116,17 +116,18 @@ impl Fates<'_> {
 
         // The cheap first test avoids a scan of the log entry for each alert of a storm.
         fired == log.notified_at
-            && Dedup::new(Some(log), None, self.now).told(&self.fact(route, alert, hash)) == Told::Firing
+            && Dedup::new(Some(log), None, self.now).notified_as(&self.snapshot(route, alert, hash))
+                == NotifiedAs::Firing
     }
 
     /// Returns the alert's state as the dedup stage sees it. That comes from its group if possible, because only the
     /// group knows whether the alert has ended since the last notification.
-    fn fact(&self, route: &RouteInfo, alert: &Alert, hash: AlertHash) -> Fact {
+    fn snapshot(&self, route: &RouteInfo, alert: &Alert, hash: AlertHash) -> AlertSnapshot {
         let in_group = self.group(route, &alert.labels).and_then(|group| {
             let mut state = group.lock();
-            Some(state.members.get_mut(alert.fingerprint())?.fact_without_hold(self.now))
+            Some(state.members.get_mut(alert.fingerprint())?.snapshot_without_hold(self.now))
         });
-        in_group.unwrap_or_else(|| Fact::of(alert, hash, self.now))
+        in_group.unwrap_or_else(|| AlertSnapshot::of(alert, hash, self.now))
     }
 
     fn mute(&self, labels: &Labels) -> Option<Mute> {
@@ -161,8 +162,8 @@ impl Fates<'_> {
         };
         let had_turn = |route: &RouteInfo| self.now - alarm.accepted_at > delta(route.route.group_wait + ON_TIME);
 
-        let (told, others): (Vec<_>, Vec<_>) = self.fallbacks(&alarm.labels).partition(|route| has_it(route));
-        (!told.is_empty() && others.iter().all(|route| had_turn(route))) || self.mute(&alarm.labels).is_some()
+        let (notified, others): (Vec<_>, Vec<_>) = self.fallbacks(&alarm.labels).partition(|route| has_it(route));
+        (!notified.is_empty() && others.iter().all(|route| had_turn(route))) || self.mute(&alarm.labels).is_some()
     }
 
     fn fallbacks(&self, alarm: &Labels) -> impl Iterator<Item = &Arc<RouteInfo>> {

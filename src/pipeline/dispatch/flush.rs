@@ -8,12 +8,12 @@ use crate::{
     alert::Absence,
     base::clock::Clock,
     pipeline::{
-        delivery::{attempt::Attempt, pending::Bookkeeper},
+        delivery::{attempt::Attempt, pending::PendingTracker},
         grouping::{
             follow::Follower,
             group::{Group, GroupState},
             groups::Groups,
-            logs::{self, Candidate},
+            logs::{self, IntegrationEntry},
             sweep::GroupSweeper,
         },
         notify::due::Dedup,
@@ -34,7 +34,7 @@ pub(super) struct Flusher {
     follower: Follower,
     composer: Composer,
     groups: Arc<Groups>,
-    bookkeeper: Arc<Bookkeeper>,
+    pending_tracker: Arc<PendingTracker>,
     sweeper: Arc<GroupSweeper>,
     reporter: Arc<Reporter>,
 }
@@ -43,7 +43,7 @@ impl Flusher {
     pub fn new(
         parts: &DispatcherParts,
         groups: Arc<Groups>,
-        bookkeeper: Arc<Bookkeeper>,
+        pending_tracker: Arc<PendingTracker>,
         sweeper: Arc<GroupSweeper>,
         reporter: Arc<Reporter>,
     ) -> Self {
@@ -54,7 +54,7 @@ impl Flusher {
             follower: Follower::new(parts),
             composer: Composer::new(parts),
             groups,
-            bookkeeper,
+            pending_tracker,
             sweeper,
             reporter,
         }
@@ -63,9 +63,9 @@ impl Flusher {
     /// Flushes `group`, unless the timer that was set for `at` is stale. Returns the attempts that the caller has to
     /// run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
-        let absence = self.alerts.absence();
+        let post_gaps = self.alerts.absence();
         let state = &mut *group.lock();
-        if state.removed || state.wake != at {
+        if state.removed || state.timer_at != at {
             return Vec::new();
         }
 
@@ -74,21 +74,21 @@ impl Flusher {
         state.schedule.flushed(state.route.route.group_interval, now);
         state.flushes += 1;
 
-        let found = mute::evaluate(state, &self.composer.silences, &absence, now);
-        for (member, fact) in state.members.iter_mut().zip(&found.facts) {
-            member.note_muting(fact);
+        let found = mute::evaluate(state, &self.composer.silences, &post_gaps, now);
+        for (member, snapshot) in state.members.iter_mut().zip(&found.snapshots) {
+            member.note_muting(snapshot);
         }
         for pending in &mut state.pending {
-            pending.owed.follow_mutes(&found.facts);
+            pending.undelivered.follow_mutes(&found.snapshots);
         }
         self.reporter.evaluated(state, &found);
 
-        let candidates = logs::candidates(&self.nflog, group, state, &found.facts, now);
-        let is_on_time = self.follower.follow_log(state, &candidates, &found.facts, is_first, now);
+        let integration_entries = logs::integration_entries(&self.nflog, group, state, &found.snapshots, now);
+        let is_on_time = self.follower.follow_log(state, &integration_entries, &found.snapshots, is_first, now);
         let mut attempts = Vec::new();
         if is_on_time {
-            attempts = self.dispatch(group, state, &found, &candidates);
-            self.note_phases(group, state, &found, &candidates, &absence);
+            attempts = self.dispatch(group, state, &found, &integration_entries);
+            self.note_phases(group, state, &found, &integration_entries, &post_gaps);
         }
 
         if !state.removed {
@@ -107,30 +107,33 @@ impl Flusher {
         group: &Arc<Group>,
         state: &mut GroupState,
         found: &Evaluation,
-        candidates: &[Candidate],
+        integration_entries: &[IntegrationEntry],
     ) -> Vec<Attempt> {
-        let (due, not_due): (Vec<_>, Vec<_>) = candidates.iter().partition(|one| self.is_due(state, found, one));
-        for candidate in &not_due {
-            self.bookkeeper.withdraw(group, state, candidate);
+        let (due, not_due): (Vec<_>, Vec<_>) =
+            integration_entries.iter().partition(|one| self.is_due(state, found, one));
+        for integration_entry in &not_due {
+            self.pending_tracker.withdraw(group, state, integration_entry);
         }
 
-        let not_due = not_due.iter().map(|candidate| (&candidate.integration, candidate.entry.as_deref()));
+        let not_due = not_due
+            .iter()
+            .map(|integration_entry| (&integration_entry.integration, integration_entry.entry.as_deref()));
         let tick = state.flush().tick;
         let span = self.reporter.flush(group, state, found, tick, not_due);
 
         let mut attempts = Vec::new();
-        for candidate in due {
-            attempts.extend(self.bookkeeper.submit(group, state, found, candidate, &span));
+        for integration_entry in due {
+            attempts.extend(self.pending_tracker.submit(group, state, found, integration_entry, &span));
         }
         attempts
     }
 
-    fn is_due(&self, state: &GroupState, found: &Evaluation, candidate: &Candidate) -> bool {
-        let owed = state.pending(&candidate.key).map(|pending| &pending.owed);
-        let dedup = Dedup::new(candidate.entry.as_deref(), owed, found.now);
-        let terms = content::terms(&state.route, &candidate.integration);
+    fn is_due(&self, state: &GroupState, found: &Evaluation, integration_entry: &IntegrationEntry) -> bool {
+        let undelivered = state.pending(&integration_entry.key).map(|pending| &pending.undelivered);
+        let dedup = Dedup::new(integration_entry.entry.as_deref(), undelivered, found.now);
+        let settings = content::dedup_settings(&state.route, &integration_entry.integration);
 
-        let (reason, _) = self.composer.reason(state, found, &dedup, terms);
+        let (reason, _) = self.composer.reason(state, found, &dedup, settings);
         reason.is_some()
     }
 
@@ -141,28 +144,28 @@ impl Flusher {
         group: &Arc<Group>,
         state: &mut GroupState,
         found: &Evaluation,
-        candidates: &[Candidate],
-        absence: &Absence,
+        integration_entries: &[IntegrationEntry],
+        post_gaps: &Absence,
     ) {
         let now = found.now;
-        let has_ends = found.facts.iter().any(|fact| fact.phase.is_over());
-        let made_at = |candidate: &Candidate| {
-            let terms = content::terms(&state.route, &candidate.integration);
-            candidate.dedup(now).made_at(&found.facts, terms, state.flush())
+        let has_ends = found.snapshots.iter().any(|snapshot| snapshot.phase.is_over());
+        let made_at = |integration_entry: &IntegrationEntry| {
+            let settings = content::dedup_settings(&state.route, &integration_entry.integration);
+            integration_entry.dedup(now).made_at(&found.snapshots, settings, state.flush())
         };
-        let made_at = if has_ends { candidates.iter().filter_map(made_at).max() } else { None };
+        let made_at = if has_ends { integration_entries.iter().filter_map(made_at).max() } else { None };
 
-        for (member, fact) in state.members.iter_mut().zip(&found.facts) {
+        for (member, snapshot) in state.members.iter_mut().zip(&found.snapshots) {
             // If another node has already made this flush, an alert that has ended since then belongs to the next
             // flush.
-            let ended_later = fact.phase.is_over() && made_at.is_some_and(|at| fact.ends_at > at);
+            let ended_later = snapshot.phase.is_over() && made_at.is_some_and(|at| snapshot.ends_at > at);
             if !ended_later {
-                member.note_phase(fact, now);
+                member.note_phase(snapshot, now);
             }
         }
 
         if has_ends {
-            self.sweeper.sweep(group, state, absence, now);
+            self.sweeper.sweep(group, state, post_gaps, now);
         }
     }
 }

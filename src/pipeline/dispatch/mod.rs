@@ -30,7 +30,7 @@ use std::{
 
 use parking_lot::RwLock;
 
-use self::{catch_up::CatchUp, fates::Fates, runner::Runner};
+use self::{catch_up::CatchUp, fates::UndeliveredLookup, runner::Runner};
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
     base::{
@@ -42,7 +42,7 @@ use crate::{
     config::Receiver,
     net::trace,
     pipeline::{
-        delivery::{missed::MissedByIntegration, queue::Deliveries},
+        delivery::{missed::FailedByIntegration, queue::Deliveries},
         grouping::{groups::Groups, placement::Placer, timers::Timers},
         inhibit::Inhibitor,
         notify::{Peer, peer::PeerGroup},
@@ -61,7 +61,7 @@ pub use super::{
     delivery::{attempt::HeldEnds, state::DeliveryStatus},
     grouping::members::AlertState,
     parts::DispatcherParts,
-    routing::{misses::Miss, plan::Plan},
+    routing::{misses::Mismatch, plan::Plan},
     views::{GroupSnapshot, GroupView, IntegrationLog, IntegrationStatus, Selection},
 };
 
@@ -186,7 +186,7 @@ impl Dispatcher {
     pub fn reload(&self, plan: &Plan, alerts: &dyn Fn() -> Vec<Arc<Entry>>) {
         let mut epoch = self.0.epoch.write();
         let new = Epoch::new(plan, epoch.number + 1, &self.0.metrics);
-        new.inherit_paces(&epoch);
+        new.inherit_latencies(&epoch);
         self.0.alerts.set_routing(new.router.destinations());
         *epoch = new;
 
@@ -234,7 +234,7 @@ impl Dispatcher {
     /// Whether any group still has the alert. A resolved alert stays in its group until its resolution has been
     /// notified.
     #[must_use]
-    pub fn holds(&self, entry: &Entry) -> bool {
+    pub fn has_in_group(&self, entry: &Entry) -> bool {
         !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
     }
 
@@ -372,13 +372,13 @@ impl Dispatcher {
 
     /// Takes the firing alerts that this node has failed to deliver since the last call, for the receivers that have a
     /// fallback.
-    pub(crate) fn take_missed(&self) -> MissedByIntegration {
-        self.0.deliveries.missed.take()
+    pub(crate) fn take_failed_first_attempts(&self) -> FailedByIntegration {
+        self.0.deliveries.failed_first_attempts.take()
     }
 
-    pub(crate) fn fates(&self, now: Time) -> Fates<'_> {
+    pub(crate) fn undelivered_lookup(&self, now: Time) -> UndeliveredLookup<'_> {
         let Inner { epoch, groups, nflog, silences, .. } = &*self.0;
-        Fates { epoch: blocking::read(epoch), groups, nflog, silences, now }
+        UndeliveredLookup { epoch: blocking::read(epoch), groups, nflog, silences, now }
     }
 
     /// Returns the notification log's entry for each integration of the group's receiver.
@@ -409,9 +409,9 @@ impl Dispatcher {
     /// Explains why an alert with these `labels` does not reach other receivers. Returns at most `limit` receivers, and
     /// the one that it misses most narrowly comes first.
     #[must_use]
-    pub fn misses_of(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
+    pub fn mismatches_of(&self, labels: &Labels, limit: usize) -> Vec<Mismatch> {
         let router = Arc::clone(&blocking::read(&self.0.epoch).router);
-        router.misses(labels, limit)
+        router.mismatches(labels, limit)
     }
 
     /// Frees unused capacity. Call it every `--dispatch.maintenance-interval`. Empty groups are removed at once, and do

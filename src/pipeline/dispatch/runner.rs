@@ -11,13 +11,13 @@ use std::{
 use parking_lot::RwLock;
 use tokio::time::{Instant, timeout};
 
-use super::{attempt::Courier, catch_up::CatchUp, flush::Flusher};
+use super::{attempt::AttemptRunner, catch_up::CatchUp, flush::Flusher};
 use crate::{
     base::{clock::Clock, durations::POSTS_FIRST, pauses::Pauses, tasks::Vital},
     pipeline::{
         delivery::{
             attempt::{Attempt, Outcome, Record},
-            pending::Bookkeeper,
+            pending::PendingTracker,
             queue::Deliveries,
         },
         grouping::{
@@ -35,7 +35,7 @@ use crate::{
 const TIMERS_IN_A_ROW_MAX: usize = 8;
 
 /// The number of consecutive watchdog checks without progress after which the timer task counts as stalled.
-const CHECKS: u32 = 6;
+const STALL_CHECKS: u32 = 6;
 
 pub(super) struct Runner {
     clock: Clock,
@@ -43,12 +43,12 @@ pub(super) struct Runner {
     timers: Arc<Timers>,
     flusher: Flusher,
     deliveries: Arc<Deliveries>,
-    courier: Courier,
-    bookkeeper: Arc<Bookkeeper>,
+    attempt_runner: AttemptRunner,
+    pending_tracker: Arc<PendingTracker>,
     sweeper: Arc<GroupSweeper>,
     reporter: Arc<Reporter>,
     /// Whether the timer task has gone through its loop since the watchdog's last check.
-    has_moved: AtomicBool,
+    has_progressed: AtomicBool,
     /// The number of consecutive watchdog checks that have found no progress.
     missed_checks: AtomicU32,
 }
@@ -61,20 +61,20 @@ impl Runner {
         deliveries: Arc<Deliveries>,
         reporter: Arc<Reporter>,
     ) -> Self {
-        let bookkeeper = Arc::new(Bookkeeper::new(parts, deliveries.clone(), reporter.clone()));
+        let pending_tracker = Arc::new(PendingTracker::new(parts, deliveries.clone(), reporter.clone()));
         let sweeper = Arc::new(GroupSweeper::new(parts, groups.clone(), reporter.clone()));
 
         Runner {
             clock: parts.clock.clone(),
             pauses: parts.alerts.pauses().clone(),
             timers,
-            flusher: Flusher::new(parts, groups, bookkeeper.clone(), sweeper.clone(), reporter.clone()),
-            bookkeeper,
+            flusher: Flusher::new(parts, groups, pending_tracker.clone(), sweeper.clone(), reporter.clone()),
+            pending_tracker,
             sweeper,
-            courier: Courier::new(parts, deliveries.clone(), reporter.clone()),
+            attempt_runner: AttemptRunner::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
-            has_moved: true.into(),
+            has_progressed: true.into(),
             missed_checks: 0.into(),
         }
     }
@@ -83,7 +83,7 @@ impl Runner {
     pub async fn run(self: Arc<Self>, epoch: Arc<RwLock<Epoch>>, catch_up: Arc<CatchUp>) {
         let mut in_a_row = 0;
         loop {
-            self.has_moved.store(true, Ordering::Relaxed);
+            self.has_progressed.store(true, Ordering::Relaxed);
             if catch_up.is_needed() {
                 catch_up.run(&epoch).await;
             }
@@ -127,13 +127,13 @@ impl Runner {
     pub async fn watch(self: Arc<Self>, limit: Duration) {
         loop {
             self.timers.interrupt();
-            tokio::time::sleep(limit / CHECKS).await;
+            tokio::time::sleep(limit / STALL_CHECKS).await;
 
-            if self.has_moved.swap(false, Ordering::Relaxed) {
-                if self.missed_checks.swap(0, Ordering::Relaxed) >= CHECKS {
+            if self.has_progressed.swap(false, Ordering::Relaxed) {
+                if self.missed_checks.swap(0, Ordering::Relaxed) >= STALL_CHECKS {
                     tracing::info!(component = "dispatcher", "flushes move again");
                 }
-            } else if self.missed_checks.fetch_add(1, Ordering::Relaxed) + 1 == CHECKS {
+            } else if self.missed_checks.fetch_add(1, Ordering::Relaxed) + 1 == STALL_CHECKS {
                 tracing::error!(
                     component = "dispatcher",
                     seconds = limit.as_secs(),
@@ -144,7 +144,7 @@ impl Runner {
     }
 
     pub fn is_stalled(&self) -> bool {
-        self.missed_checks.load(Ordering::Relaxed) >= CHECKS
+        self.missed_checks.load(Ordering::Relaxed) >= STALL_CHECKS
     }
 
     /// Stops flushes and new attempts, and waits for the running attempts. Those still running after `grace` are
@@ -154,7 +154,7 @@ impl Runner {
         self.timers.stop();
 
         if timeout(grace, self.deliveries.until_idle()).await.is_err() {
-            self.courier.sender.abandon_all();
+            self.attempt_runner.sender.abandon_all();
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
@@ -174,8 +174,8 @@ impl Runner {
                     self.spawn(attempt);
                 }
             }
-            Timer::Lanes => self.start_queued(),
-            Timer::Floor(key) => {
+            Timer::QueuedAttempts => self.start_queued(),
+            Timer::SendDeadline(key) => {
                 if let Some(attempt) = self.deliveries.force(&key) {
                     self.spawn(attempt);
                 }
@@ -202,14 +202,14 @@ impl Runner {
     /// Runs `attempt`, records and reports its outcome, and releases its concurrency slot.
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
-        let outcome = span.enter(self.courier.run(attempt)).await;
-        let follow_up = self.bookkeeper.conclude(attempt, &outcome);
+        let outcome = span.enter(self.attempt_runner.run(attempt)).await;
+        let follow_up = self.pending_tracker.conclude(attempt, &outcome);
 
         let record = Record { attempt, outcome, follow_up };
         self.reporter.attempt(&record, &span);
 
         // The slot is released after the report, because the shutdown only waits for slots.
-        self.deliveries.release_slot(&attempt.target.integration.lane);
+        self.deliveries.release_slot(&attempt.target.integration.integration_key);
         if matches!(record.outcome, Outcome::Notified { .. } | Outcome::NotDue(_)) {
             self.sweeper.delivered(&attempt.target.group);
         }

@@ -1,10 +1,10 @@
 //! Keeps the flush times of a group equal on all nodes.
 
-use super::{group::GroupState, logs::Candidate};
+use super::{group::GroupState, logs::IntegrationEntry};
 use crate::{
     base::clock::Time,
     pipeline::{
-        notify::{Peer, due::Fact},
+        notify::{Peer, due::AlertSnapshot},
         parts::DispatcherParts,
     },
 };
@@ -26,15 +26,15 @@ impl Follower {
     pub fn follow_log(
         &self,
         state: &mut GroupState,
-        candidates: &[Candidate],
-        facts: &[Fact],
+        integration_entries: &[IntegrationEntry],
+        snapshots: &[AlertSnapshot],
         is_first: bool,
         now: Time,
     ) -> bool {
         let interval = state.route.route.group_interval;
-        let entries = candidates.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
+        let entries = integration_entries.iter().filter_map(|one| Some((one.entry.as_ref()?.due_at, one)));
         let newest = entries.filter(|(at, _)| state.flush().owns(*at)).max_by_key(|(at, _)| *at);
-        let Some((tick, candidate)) = newest else { return true };
+        let Some((tick, integration_entry)) = newest else { return true };
         if !state.schedule.differs_from(tick, interval) {
             return true;
         }
@@ -43,9 +43,10 @@ impl Follower {
         // Example: the last notification is from 30, and the only node is down from 50 to 70. Nobody has made the flush
         // at 60, so the first flush must not wait until 90. A peer that gave this node the group's times has made the
         // flush at 60, and so have Alertmanagers that have been notifying the group.
-        let is_current =
-            !is_first || tick >= self.started_at || self.peer.outlook(&candidate.key, 0).follows_alertmanagers;
-        if is_current && candidate.dedup(now).continues(facts) {
+        let is_current = !is_first
+            || tick >= self.started_at
+            || self.peer.peer_attempts(&integration_entry.key, 0).follows_alertmanagers;
+        if is_current && integration_entry.dedup(now).continues(snapshots) {
             return state.schedule.peer_sent(tick, interval, is_first);
         }
 

@@ -15,9 +15,9 @@ use crate::{
     history::decision_log::{Group as Named, Run},
     pipeline::{
         notify::{
-            due::{Fact, Flush},
-            owed::Owed,
-            peer::{Life, Mark},
+            due::{AlertSnapshot, Flush},
+            owed::UndeliveredFirings,
+            peer::{AlertSummary, SummaryStatus},
         },
         routing::plan::RouteInfo,
     },
@@ -33,7 +33,7 @@ pub(crate) struct Group {
     /// A serial number that is unique among all groups that this node has ever had.
     pub number: u64,
     /// The group's index in the last sorted listing of all groups. Starting from that order speeds up the next sort.
-    pub place: AtomicUsize,
+    pub sort_index: AtomicUsize,
     /// The group's key, labels and route as the decision log records them, cached. `None` until first needed.
     pub named: Mutex<Option<Arc<Named>>>,
     state: Mutex<GroupState>,
@@ -46,7 +46,7 @@ pub(crate) struct GroupState {
     pub schedule: Schedule,
     /// The monotonic time of the next flush. A flush timer of this group for any other instant is stale, and is
     /// ignored.
-    pub wake: Instant,
+    pub timer_at: Instant,
     /// One record for each integration that has a due notification which is not delivered yet.
     pub pending: Vec<Pending>,
     /// The number of times that the group was flushed.
@@ -61,7 +61,7 @@ pub(crate) struct GroupState {
 /// What a group remembers for one integration while a due notification is not delivered.
 pub(crate) struct Pending {
     pub key: LogKey,
-    pub owed: Owed,
+    pub undelivered: UndeliveredFirings,
     /// Whether the next attempt leaves out resolved alerts and those that are only on disk. It is set when the receiver
     /// has refused a notification that had such alerts beside a new firing.
     pub is_shortened: bool,
@@ -82,8 +82,8 @@ pub(crate) struct Pending {
 
 impl Group {
     pub fn new(fingerprint: Fingerprint, labels: Labels, key: Arc<str>, number: u64, state: GroupState) -> Self {
-        let place = AtomicUsize::new(usize::MAX);
-        Group { fingerprint, labels, key, number, place, named: Mutex::default(), state: Mutex::new(state) }
+        let sort_index = AtomicUsize::new(usize::MAX);
+        Group { fingerprint, labels, key, number, sort_index, named: Mutex::default(), state: Mutex::new(state) }
     }
 
     pub fn lock(&self) -> MutexGuard<'_, GroupState> {
@@ -99,7 +99,7 @@ impl GroupState {
             route,
             members: Members::default(),
             schedule: Schedule::new(now, now),
-            wake: instant,
+            timer_at: instant,
             pending: Vec::new(),
             flushes: 0,
             runs: Vec::new(),
@@ -109,12 +109,12 @@ impl GroupState {
 
     /// Returns the decision log's repetition counter for the integration at `index`, or for the whole group if `index`
     /// is `None`.
-    pub fn run(&mut self, place: Option<usize>) -> &mut Run {
-        let place = place.map_or(0, |place| place + 1);
-        if self.runs.len() <= place {
-            self.runs.resize_with(place + 1, Run::default);
+    pub fn run(&mut self, index: Option<usize>) -> &mut Run {
+        let index = index.map_or(0, |index| index + 1);
+        if self.runs.len() <= index {
+            self.runs.resize_with(index + 1, Run::default);
         }
-        &mut self.runs[place]
+        &mut self.runs[index]
     }
 
     /// Describes the group's last flush, for the dedup stage.
@@ -136,7 +136,7 @@ impl GroupState {
 
         let still_open = self.pending.iter().filter(|pending| !pending.outlives_group).count();
         still_open < self.route.integrations.len()
-            && self.members.iter().all(|member| member.is_stored || member.may_leave())
+            && self.members.iter().all(|member| member.only_on_disk || member.may_leave())
     }
 
     pub fn pending(&self, key: &LogKey) -> Option<&Pending> {
@@ -144,11 +144,11 @@ impl GroupState {
     }
 
     pub fn pending_mut(&mut self, key: &LogKey) -> &mut Pending {
-        let place = self.pending.iter().position(|pending| pending.key == *key).unwrap_or_else(|| {
+        let index = self.pending.iter().position(|pending| pending.key == *key).unwrap_or_else(|| {
             self.pending.reserve_exact(1);
             self.pending.push(Pending {
                 key: key.clone(),
-                owed: Owed::default(),
+                undelivered: UndeliveredFirings::default(),
                 is_shortened: false,
                 is_suspended: false,
                 has_tried_forms: false,
@@ -158,13 +158,13 @@ impl GroupState {
             });
             self.pending.len() - 1
         });
-        &mut self.pending[place]
+        &mut self.pending[index]
     }
 
     /// Returns a summary of each alert's state, which peers compare with their own copies before this node notifies.
     /// `logged` is the integration's entry in the notification log.
-    pub fn marks(&self, logged: Option<&LogEntry>, now: Time) -> Vec<Mark> {
-        let mark = |member: &Member| {
+    pub fn alert_summaries(&self, logged: Option<&LogEntry>, now: Time) -> Vec<AlertSummary> {
+        let summary = |member: &Member| {
             let alert = member.entry.lock();
 
             // A copy that may be outdated is reported as expired, because peers answer that with their own copy.
@@ -173,7 +173,8 @@ impl GroupState {
             let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
             // Example: this copy fires because of a post at 40, and the log has an end at 50. A peer has the resolved
             // copy.
-            let missed_end = || Fact::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
+            let missed_end =
+                || AlertSnapshot::of(&alert, member.hash, now).with_missed_end(logged?.history(member.hash)?, now);
 
             let is_doubtful = if alert.explicit {
                 fired() > alert.ends_at
@@ -181,10 +182,10 @@ impl GroupState {
                 member.entry.source() == Source::Disk || missed_end().is_some()
             };
 
-            let state = if is_doubtful { Life::Expired } else { Life::of(&alert, now) };
-            Mark { alert: member.entry.fingerprint(), period: alert.period, state }
+            let state = if is_doubtful { SummaryStatus::Expired } else { SummaryStatus::of(&alert, now) };
+            AlertSummary { alert: member.entry.fingerprint(), firing_number: alert.period, state }
         };
 
-        self.members.iter().map(mark).collect()
+        self.members.iter().map(summary).collect()
     }
 }

@@ -106,14 +106,14 @@ impl Groups {
     /// Sets the timer for the group's next flush, or for the end of `--dispatch.start-delay` if that is later.
     pub fn set_timer(&self, group: &Arc<Group>, state: &mut GroupState) {
         let next = state.schedule.next();
-        state.wake = self.clock.instant_of(next);
-        if state.wake < self.start_at {
-            state.wake = self.start_at;
+        state.timer_at = self.clock.instant_of(next);
+        if state.timer_at < self.start_at {
+            state.timer_at = self.start_at;
             let delay_ends = self.clock.now() + delta(self.start_at - self.clock.monotonic());
             state.schedule.move_to(next.max(delay_ends));
         }
 
-        self.timers.set(state.wake, Timer::Flush(group.clone()));
+        self.timers.set(state.timer_at, Timer::Flush(group.clone()));
     }
 
     /// Frees the capacity that an alert storm has left behind.

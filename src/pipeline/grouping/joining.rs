@@ -13,7 +13,7 @@ use crate::{
     base::clock::Time,
     pipeline::{
         notify::{
-            due::{self, Dedup, Fact, Told},
+            due::{self, AlertSnapshot, Dedup, NotifiedAs},
             grid,
         },
         routing::plan::RouteInfo,
@@ -44,7 +44,7 @@ enum JoinedAs {
     /// A sender or a peer says that the alert fires.
     Firing,
     /// The alert fires according to the disk, and no sender or peer has confirmed that yet.
-    Stored,
+    OnlyOnDisk,
     /// The alert was only on disk until this update confirmed it. It may be firing or over.
     Confirmed,
     /// The alert is over, and Alertmanager would create a new group for it, because it never had the group or has lost
@@ -68,7 +68,7 @@ pub(super) struct Joining<'a> {
 /// The result of [`Joining::enter`]: how the alert has joined, and what state the group was in.
 pub(super) struct Joined {
     kind: JoinedAs,
-    fact: Fact,
+    snapshot: AlertSnapshot,
     was_muted: bool,
     /// Whether a sender or a peer has reported this alert to a dormant group, which Alertmanager would have deleted.
     wakes_group: bool,
@@ -92,7 +92,7 @@ impl Joining<'_> {
         let kind = self.kind(&new, known);
         let mut joined = Joined {
             kind,
-            fact: Fact::of(&self.alert, new.hash, self.now),
+            snapshot: AlertSnapshot::of(&self.alert, new.hash, self.now),
             was_muted: known.is_some_and(|member| member.muted),
             was_member: known.is_some(),
             wakes_group: kind.is_live() && state.is_dormant(),
@@ -101,12 +101,12 @@ impl Joining<'_> {
 
         if let Some(member) = state.members.get_mut(fingerprint) {
             member.entry = new.entry;
-            member.routed = new.routed;
-            member.is_stored = new.is_stored;
+            member.routed_in_epoch = new.routed_in_epoch;
+            member.only_on_disk = new.only_on_disk;
             if kind.is_live() {
                 member.role = Role::Active;
             }
-            joined.fact = member.fact_without_hold(self.now);
+            joined.snapshot = member.snapshot_without_hold(self.now);
         } else {
             joined.kind = self.add(state, new, kind)?;
         }
@@ -120,7 +120,7 @@ impl Joining<'_> {
         }
 
         if self.starts_group_over(joined) {
-            let keeps_wait = state.members.iter().any(|member| member.is_stored && !member.may_leave());
+            let keeps_wait = state.members.iter().any(|member| member.only_on_disk && !member.may_leave());
             return Arrival::StartsOver { keeps_wait };
         }
 
@@ -134,7 +134,7 @@ impl Joining<'_> {
             JoinedAs::Confirmed | JoinedAs::OpeningEnd => {
                 Onset { starts_at: self.alert.newest_start(), accepted_at: self.alert.updated_at }
             }
-            JoinedAs::Firing | JoinedAs::Stored | JoinedAs::End => self.first_onset(),
+            JoinedAs::Firing | JoinedAs::OnlyOnDisk | JoinedAs::End => self.first_onset(),
         };
         onset.first_tick(self.route.route.group_wait, self.now)
     }
@@ -143,7 +143,7 @@ impl Joining<'_> {
     /// unless the alert was only on disk, is now confirmed as firing, is not muted, and still has to be notified.
     pub fn tick_before_restart(&self, joined: &Joined) -> Option<Time> {
         let is_confirmed_firing = joined.kind == JoinedAs::Confirmed && self.fires();
-        if !is_confirmed_firing || joined.was_muted || self.is_told(&joined.fact) {
+        if !is_confirmed_firing || joined.was_muted || self.is_notified_as_firing(&joined.snapshot) {
             return None;
         }
 
@@ -164,18 +164,18 @@ impl Joining<'_> {
     }
 
     fn kind(&self, new: &Member, known: Option<&Member>) -> JoinedAs {
-        let was_stored = match known {
-            Some(member) => member.is_stored,
+        let was_only_on_disk = match known {
+            Some(member) => member.only_on_disk,
             // An alert from disk is in no group if it expired before any receiver was notified of it.
             None => self.fires() && self.trigger == Trigger::Event && new.entry.was_restored(),
         };
 
-        if was_stored && !new.is_stored {
+        if was_only_on_disk && !new.only_on_disk {
             JoinedAs::Confirmed
         } else if !self.fires() {
             JoinedAs::End
-        } else if new.is_stored {
-            JoinedAs::Stored
+        } else if new.only_on_disk {
+            JoinedAs::OnlyOnDisk
         } else {
             JoinedAs::Firing
         }
@@ -217,8 +217,10 @@ impl Joining<'_> {
         match joined.kind {
             JoinedAs::OpeningEnd => true,
             JoinedAs::Confirmed => joined.wakes_group,
-            JoinedAs::Firing => joined.wakes_group && (joined.was_muted || !self.is_told(&joined.fact)),
-            JoinedAs::Stored | JoinedAs::End => false,
+            JoinedAs::Firing => {
+                joined.wakes_group && (joined.was_muted || !self.is_notified_as_firing(&joined.snapshot))
+            }
+            JoinedAs::OnlyOnDisk | JoinedAs::End => false,
         }
     }
 
@@ -233,7 +235,7 @@ impl Joining<'_> {
             JoinedAs::Firing => was_there,
             JoinedAs::Confirmed => is_reload && self.fires(),
             // `is_dormant` scans all members that are only on disk, so it is called only if the timer would move.
-            JoinedAs::Stored => was_there && state.schedule.waits_beyond(self.tick(joined)) && state.is_dormant(),
+            JoinedAs::OnlyOnDisk => was_there && state.schedule.waits_beyond(self.tick(joined)) && state.is_dormant(),
             JoinedAs::OpeningEnd | JoinedAs::End => false,
         }
     }
@@ -243,8 +245,8 @@ impl Joining<'_> {
     }
 
     /// Whether the last notification of every integration listed this firing of the alert.
-    fn is_told(&self, fact: &Fact) -> bool {
-        self.logs().all(|log| Dedup::new(log.as_deref(), None, self.now).told(fact) == Told::Firing)
+    fn is_notified_as_firing(&self, snapshot: &AlertSnapshot) -> bool {
+        self.logs().all(|log| Dedup::new(log.as_deref(), None, self.now).notified_as(snapshot) == NotifiedAs::Firing)
     }
 
     /// Whether an alert that is over may join the group. It may if a receiver still has it as firing, or if it ended
@@ -253,19 +255,19 @@ impl Joining<'_> {
     ///
     /// Older resolutions are rejected, because senders repeat one for 15 minutes, and peers send many after a start.
     fn admits_end(&self, member: &mut Member, follows_restart: bool) -> bool {
-        let fact = member.fact_without_hold(self.now);
+        let snapshot = member.snapshot_without_hold(self.now);
 
-        if let Some(log) = self.log_that_awaits(&fact) {
+        if let Some(log) = self.log_that_awaits(&snapshot) {
             // If this node has missed a flush since the alert ended, record the end as that flush would have.
             let tick = self.last_tick_of(&log);
-            if tick > fact.ends_at.max(fact.updated_at) && !member.sender_may_have_restarted() {
-                member.note_phase(&fact, tick);
+            if tick > snapshot.ends_at.max(snapshot.updated_at) && !member.sender_may_have_restarted() {
+                member.note_phase(&snapshot, tick);
             }
             return true;
         }
 
         match self.trigger {
-            Trigger::Event => self.is_new_end(&fact, follows_restart),
+            Trigger::Event => self.is_new_end(&snapshot, follows_restart),
             Trigger::RepeatedEnd | Trigger::Start | Trigger::Reopened => false,
             Trigger::Adopted => true,
             Trigger::Reload { was_grouped } => was_grouped && self.logs().all(|log| log.is_none()),
@@ -274,7 +276,7 @@ impl Joining<'_> {
 
     /// Returns the log entry of the first integration that has the alert as firing, and still has to send or log its
     /// resolution. Returns `None` if there is no such integration.
-    fn log_that_awaits(&self, end: &Fact) -> Option<Arc<LogEntry>> {
+    fn log_that_awaits(&self, end: &AlertSnapshot) -> Option<Arc<LogEntry>> {
         self.logs().zip(self.route.integrations.iter()).find_map(|(log, integration)| {
             let log = log?;
             let wants_end = integration.send_resolved || log.note_of(end.end()).is_some();
@@ -283,9 +285,10 @@ impl Joining<'_> {
     }
 
     /// Whether the alert ended so recently that no flush on any node can have seen it as over.
-    fn is_new_end(&self, end: &Fact, follows_restart: bool) -> bool {
+    fn is_new_end(&self, end: &AlertSnapshot, follows_restart: bool) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs().flatten().collect();
-        let is_logged = || logs.iter().any(|log| Dedup::new(Some(log), None, self.now).told(end) == Told::Over);
+        let is_logged =
+            || logs.iter().any(|log| Dedup::new(Some(log), None, self.now).notified_as(end) == NotifiedAs::Over);
 
         // After a restart, no node has flushed the group on the schedule of its last notification.
         if follows_restart && !is_logged() {
@@ -315,5 +318,5 @@ pub(super) fn log_entries(
 
 /// Whether the group is dormant and has members that are only on disk. A restarted Alertmanager would not have it.
 fn is_left_from_restart(state: &mut GroupState) -> bool {
-    state.is_dormant() && state.members.iter().any(|member| member.is_stored)
+    state.is_dormant() && state.members.iter().any(|member| member.only_on_disk)
 }

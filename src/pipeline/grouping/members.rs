@@ -7,7 +7,7 @@ use crate::{
     alert::{Absence, Column, Entry, Fingerprint, FingerprintMap, Lookahead, Phase, Source, prefetch, prefetch_labels},
     base::clock::Time,
     pipeline::notify::{
-        due::{Fact, Muting},
+        due::{AlertSnapshot, Muting},
         peer::PeerEnd,
     },
     state::nflog::AlertHash,
@@ -47,7 +47,7 @@ pub(crate) struct Member {
     pub role: Role,
     /// Whether the alert was loaded from disk, and no sender or peer has confirmed it since. A restarted Alertmanager
     /// would not have such an alert, so its group waits for `group_wait` again after the next post.
-    pub is_stored: bool,
+    pub only_on_disk: bool,
     pub state: AlertState,
     /// Whether the last flush found the alert inhibited, silenced or muted by a time interval.
     pub muted: bool,
@@ -55,39 +55,39 @@ pub(crate) struct Member {
     seen_over: Option<Time>,
     /// The `Epoch::number` of the configuration that last routed the alert to this group. A reload removes the members
     /// that still have an older number.
-    pub routed: u64,
+    pub routed_in_epoch: u64,
 }
 
 impl Member {
-    pub fn new(entry: Arc<Entry>, routed: u64) -> Self {
+    pub fn new(entry: Arc<Entry>, routed_in_epoch: u64) -> Self {
         let hash = AlertHash::of(entry.labels());
-        let is_stored = entry.source() == Source::Disk;
+        let only_on_disk = entry.source() == Source::Disk;
         Member {
             entry,
             hash,
             role: Role::Idle,
-            is_stored,
+            only_on_disk,
             state: AlertState::Unprocessed,
             muted: false,
             seen_over: None,
-            routed,
+            routed_in_epoch,
         }
     }
 
     /// Returns the alert's state at `now`, before inhibitions, silences and time intervals are applied.
     #[inline]
-    pub fn fact(&self, absence: &Absence, now: Time) -> Fact {
+    pub fn snapshot(&self, post_gaps: &Absence, now: Time) -> AlertSnapshot {
         let alert = self.entry.lock();
-        let phase = Phase::of(&alert, self.entry.source(), self.entry.grace_until(), absence, now);
-        Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
+        let phase = Phase::of(&alert, self.entry.source(), self.entry.grace_until(), post_gaps, now);
+        AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
     }
 
     /// Returns the alert's state like [`Member::snapshot`], but as if this node had missed no post. An expired alert is
     /// then never in [`Phase::Held`].
-    pub fn fact_without_hold(&self, now: Time) -> Fact {
+    pub fn snapshot_without_hold(&self, now: Time) -> AlertSnapshot {
         let alert = self.entry.lock();
         let phase = Phase::without_hold(&alert, self.entry.source(), self.entry.grace_until(), now);
-        Fact { seen_over: self.seen_over, ..Fact::in_phase(&alert, self.hash, phase) }
+        AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
     }
 
     /// Returns the end of the alert's grace period if its `phase` changes then without a post, or else `None`. The
@@ -100,7 +100,7 @@ impl Member {
 
     /// Returns what this node's flushes know of the alert's end, for a peer that catches up after a start or a pause.
     /// Returns `None` if the alert fires and no flush has found it over.
-    pub fn shared(&self, now: Time) -> Option<PeerEnd> {
+    pub fn to_peer_end(&self, now: Time) -> Option<PeerEnd> {
         if self.seen_over.is_none() && !self.entry.resolved_at(now) {
             return None;
         }
@@ -117,14 +117,14 @@ impl Member {
             Role::Active
         } else if theirs.is_idle {
             Role::Idle
-        } else if self.has_seen_end(&self.fact_without_hold(now)) {
+        } else if self.has_seen_end(&self.snapshot_without_hold(now)) {
             Role::Over
         } else {
             Role::Active
         };
 
-        if self.is_stored && self.entry.lock().explicit {
-            self.is_stored = false;
+        if self.only_on_disk && self.entry.lock().explicit {
+            self.only_on_disk = false;
             self.entry.set_source(Source::Peer);
             self.entry.set_grace(None);
         }
@@ -141,8 +141,8 @@ impl Member {
     }
 
     /// Whether a flush has seen the end of the firing in `snapshot`, as opposed to the end of an earlier firing.
-    fn has_seen_end(&self, fact: &Fact) -> bool {
-        self.seen_over >= Some(fact.ends_at.max(fact.accepted_at))
+    fn has_seen_end(&self, snapshot: &AlertSnapshot) -> bool {
+        self.seen_over >= Some(snapshot.ends_at.max(snapshot.accepted_at))
     }
 
     /// Whether the alert was last found to be over, so that the sweep may remove it from the group.
@@ -150,29 +150,30 @@ impl Member {
         matches!(self.role, Role::Over | Role::Idle)
     }
 
-    pub fn note_muting(&mut self, fact: &Fact) {
-        self.muted = fact.is_muted();
+    pub fn note_muting(&mut self, snapshot: &AlertSnapshot) {
+        self.muted = snapshot.is_muted();
         // Time intervals mute the group, not the alert.
         self.state =
-            if self.muted && fact.muting != Muting::Interval { AlertState::Suppressed } else { AlertState::Active };
+            if self.muted && snapshot.muting != Muting::Interval { AlertState::Suppressed } else { AlertState::Active };
     }
 
     /// Updates the member's role and `seen_over` from the `snapshot` that the flush at `at` has taken.
-    pub fn note_phase(&mut self, fact: &Fact, at: Time) {
+    pub fn note_phase(&mut self, snapshot: &AlertSnapshot, at: Time) {
         // After the clock was set back, a `seen_over` in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
 
         // An idle alert keeps the time of the first flush that saw its end. Example: the flush at 60 saw the end, and a
         // peer gets the next firing at 119. If the flush at 120 recorded the end again, the new firing would be
         // mistaken for the old one.
-        let is_seen = self.role == Role::Idle && self.has_seen_end(fact);
-        self.role = match (fact.phase, self.role) {
+        let is_seen = self.role == Role::Idle && self.has_seen_end(snapshot);
+        self.role = match (snapshot.phase, self.role) {
             (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,
             (Phase::Firing | Phase::Unconfirmed, _) => Role::Active,
         };
 
-        let has_ended = || fact.phase.is_resolved() || (fact.phase.is_over() && !self.sender_may_have_restarted());
+        let has_ended =
+            || snapshot.phase.is_resolved() || (snapshot.phase.is_over() && !self.sender_may_have_restarted());
         if !is_seen && has_ended() {
             self.seen_over = Some(at);
         }
@@ -182,7 +183,7 @@ impl Member {
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     list: Vec<Member>,
-    index: Option<Box<Places>>,
+    index: Option<Box<Positions>>,
     /// Whether members were added since the last sort.
     unsorted: bool,
     /// The index at which [`Members::has_active`] last found an active member. It looks there first.
@@ -191,7 +192,7 @@ pub(crate) struct Members {
 
 /// Maps each member's fingerprint to its index in `Members::list`.
 #[derive(Debug)]
-struct Places(FingerprintMap<usize>);
+struct Positions(FingerprintMap<usize>);
 
 impl Members {
     pub fn len(&self) -> usize {
@@ -211,28 +212,28 @@ impl Members {
     }
 
     pub fn get_mut(&mut self, fingerprint: Fingerprint) -> Option<&mut Member> {
-        let place = self.place(fingerprint)?;
-        self.list.get_mut(place)
+        let position = self.position_of(fingerprint)?;
+        self.list.get_mut(position)
     }
 
     /// Whether any member is neither idle nor only on disk, so that Alertmanager's group would have it too. This has to
     /// be fast, because it is called for every alert of a storm.
     pub fn has_active(&mut self) -> bool {
-        let is_active = |member: &Member| member.role != Role::Idle && !member.is_stored;
+        let is_active = |member: &Member| member.role != Role::Idle && !member.only_on_disk;
         if self.list.get(self.active_at).is_some_and(is_active) {
             return true;
         }
 
-        let Some(place) = self.list.iter().position(is_active) else { return false };
-        self.active_at = place;
+        let Some(position) = self.list.iter().position(is_active) else { return false };
+        self.active_at = position;
         true
     }
 
     pub fn contains(&self, fingerprint: Fingerprint) -> bool {
-        self.place(fingerprint).is_some()
+        self.position_of(fingerprint).is_some()
     }
 
-    fn place(&self, fingerprint: Fingerprint) -> Option<usize> {
+    fn position_of(&self, fingerprint: Fingerprint) -> Option<usize> {
         match &self.index {
             Some(index) => index.0.get(&fingerprint).copied(),
             None => self.list.iter().position(|member| member.entry.fingerprint() == fingerprint),
@@ -265,9 +266,9 @@ impl Members {
             return;
         }
 
-        let order = self.sorted_places();
+        let order = self.sorted_positions();
         let mut taken: Vec<Option<Member>> = self.list.drain(..).map(Some).collect();
-        self.list.extend(order.into_iter().filter_map(|place| taken.get_mut(place).and_then(Option::take)));
+        self.list.extend(order.into_iter().filter_map(|position| taken.get_mut(position).and_then(Option::take)));
 
         if self.index.is_some() {
             self.reindex();
@@ -275,7 +276,7 @@ impl Members {
     }
 
     /// Returns the members' current indices, arranged in the order that [`Members::sort`] produces.
-    fn sorted_places(&self) -> Vec<usize> {
+    fn sorted_positions(&self) -> Vec<usize> {
         let mut jobs = Column::new("job");
         let mut instances = Column::new("instance");
         let entries = Lookahead::new(self.list.iter().map(|member| &*member.entry).collect()).prefetching(|few| {
@@ -285,17 +286,17 @@ impl Members {
 
         let mut keys: Vec<_> = entries
             .enumerate()
-            .map(|(place, entry)| {
+            .map(|(position, entry)| {
                 let labels = entry.labels();
                 let job = jobs.get(labels);
                 let instance = instances.get(labels);
-                ((job.is_none(), job, instance.is_none(), instance, labels), place)
+                ((job.is_none(), job, instance.is_none(), instance, labels), position)
             })
             .collect();
 
         // The stable sort is fast on nearly sorted input.
         keys.sort();
-        keys.into_iter().map(|(_, place)| place).collect()
+        keys.into_iter().map(|(_, position)| position).collect()
     }
 
     /// Keeps the members that `keep` accepts; returns whether any was removed.
@@ -317,8 +318,8 @@ impl Members {
     }
 
     fn reindex(&mut self) {
-        let places = self.list.iter().enumerate().map(|(place, member)| (member.entry.fingerprint(), place));
-        self.index = Some(Box::new(Places(places.collect())));
+        let positions = self.list.iter().enumerate().map(|(position, member)| (member.entry.fingerprint(), position));
+        self.index = Some(Box::new(Positions(positions.collect())));
     }
 }
 
@@ -349,10 +350,13 @@ mod tests {
     fn every_member_is_found_whether_the_list_is_indexed_or_not() {
         let entries: Vec<_> = (0..3 * INDEX_FROM).map(entry).collect();
         let mut members = Members::default();
-        for (place, entry) in entries.iter().enumerate() {
+        for (position, entry) in entries.iter().enumerate() {
             members.push(Member::new(entry.clone(), 1));
-            assert!(entries.iter().take(place + 1).all(|entry| members.contains(entry.fingerprint())), "{place}");
-            assert!(entries.iter().skip(place + 1).all(|entry| !members.contains(entry.fingerprint())), "{place}");
+            assert!(entries.iter().take(position + 1).all(|entry| members.contains(entry.fingerprint())), "{position}");
+            assert!(
+                entries.iter().skip(position + 1).all(|entry| !members.contains(entry.fingerprint())),
+                "{position}"
+            );
         }
 
         for keep in [40, 10, 0] {
@@ -363,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn readers_get_them_by_job_then_instance_then_the_rest() {
+    fn members_are_sorted_by_job_then_instance_then_all_labels() {
         let named = |pairs: &[(&str, &str)]| Alert { labels: pairs.iter().copied().collect(), ..entry(0).alert() };
         let sorted = [
             named(&[("alertname", "z"), ("instance", "1"), ("job", "a")]),
@@ -376,8 +380,8 @@ mod tests {
         ];
 
         let mut members = Members::default();
-        for place in [3, 6, 0, 2, 5, 1, 4] {
-            members.push(Member::new(Arc::new(Entry::new(sorted[place].clone())), 1));
+        for position in [3, 6, 0, 2, 5, 1, 4] {
+            members.push(Member::new(Arc::new(Entry::new(sorted[position].clone())), 1));
             members.sort();
             assert!(members.iter().all(|member| members.contains(member.entry.fingerprint())));
         }

@@ -235,7 +235,7 @@ impl Placer {
         let next_before = state.schedule.next();
         state.schedule.alert_arrived(arrival, joining.tick(&joined), route.route.group_interval, now);
         if let Some(tick) = joining.tick_before_restart(&joined) {
-            state.schedule.stored_alert_confirmed(tick, now);
+            state.schedule.disk_alert_confirmed(tick, now);
         }
         if joined.opens_group || state.schedule.next() != next_before {
             self.groups.set_timer(group, state);
@@ -248,7 +248,7 @@ impl Placer {
         let stages = MuteStages { inhibitor: &state.route.inhibitor, silences: &self.silences, interval: None, now };
         if stages.mute(entry.fingerprint(), entry.labels()).is_some() {
             for pending in &mut state.pending {
-                pending.owed.suspend(hash);
+                pending.undelivered.suspend(hash);
             }
         }
     }
@@ -256,8 +256,8 @@ impl Placer {
     /// Routes all `alerts` under a new configuration, at the start or at a reload. Groups whose route is unchanged keep
     /// their schedule, and the others are created anew.
     pub fn load(&self, epoch: &Epoch, alerts: &[Arc<Entry>], is_start: bool) {
-        let mut homeless = HashSet::new();
-        let kept = self.carry_over(epoch, &mut homeless);
+        let mut ungrouped = HashSet::new();
+        let kept = self.carry_over(epoch, &mut ungrouped);
 
         // The inhibitor must know all sources before any group can be flushed.
         for entry in alerts {
@@ -265,13 +265,13 @@ impl Placer {
         }
 
         for entry in alerts {
-            let reload = Trigger::Reload { was_grouped: homeless.contains(&entry.fingerprint()) };
+            let reload = Trigger::Reload { was_grouped: ungrouped.contains(&entry.fingerprint()) };
             self.join_all(epoch, entry, if is_start { Trigger::Start } else { reload });
         }
 
         for group in kept {
             let mut state = group.lock();
-            state.members.retain(|member| member.routed == epoch.number);
+            state.members.retain(|member| member.routed_in_epoch == epoch.number);
             if state.members.is_empty() {
                 self.groups.remove(&group, &mut state);
             }
@@ -282,7 +282,7 @@ impl Placer {
     /// `group_wait` get an extra flush, as in Alertmanager.
     ///
     /// All other groups are removed, and their alerts are added to `ungrouped`.
-    fn carry_over(&self, epoch: &Epoch, homeless: &mut HashSet<Fingerprint>) -> Vec<Arc<Group>> {
+    fn carry_over(&self, epoch: &Epoch, ungrouped: &mut HashSet<Fingerprint>) -> Vec<Arc<Group>> {
         let mut successors: HashMap<RouteIndex, Option<Arc<RouteInfo>>> = HashMap::new();
         let now = self.clock.now();
 
@@ -290,7 +290,7 @@ impl Placer {
             let successor =
                 successors.entry(state.route.index).or_insert_with(|| epoch.successor(&state.route).cloned());
             let Some(route) = successor.clone() else {
-                homeless.extend(state.members.iter().map(|member| member.entry.fingerprint()));
+                ungrouped.extend(state.members.iter().map(|member| member.entry.fingerprint()));
                 return false;
             };
 

@@ -89,7 +89,7 @@ impl Schedule {
 
     /// Creates the schedule of a group that waits for `group_wait` again, and ignores all notifications from before
     /// `now`.
-    fn anew(first_tick: Time, now: Time) -> Self {
+    fn starting_over(first_tick: Time, now: Time) -> Self {
         Schedule { since: Some(now), ..Schedule::new(first_tick, now) }
     }
 
@@ -133,10 +133,10 @@ impl Schedule {
     pub fn alert_arrived(&mut self, arrival: Arrival, tick: Time, interval: Duration, now: Time) {
         match arrival {
             Arrival::Opens => *self = Schedule::new(tick, now),
-            Arrival::OpensAtReload => *self = Schedule::anew(tick, now),
+            Arrival::OpensAtReload => *self = Schedule::starting_over(tick, now),
             Arrival::Reopens { last_tick } => *self = Schedule::continuing(last_tick, interval, now),
             Arrival::StartsOver { keeps_wait } => {
-                let before = std::mem::replace(self, Schedule::anew(tick, now));
+                let before = std::mem::replace(self, Schedule::starting_over(tick, now));
                 // A notification that is still being retried belongs to the earlier flush, and must not count as the
                 // new group's.
                 self.last_tick = before.last_tick;
@@ -153,7 +153,7 @@ impl Schedule {
     /// second time for `group_wait`, or for a flush that was lost in the restart.
     ///
     /// The flush is at least [`SAME_FLUSH`] away, so that the other alerts of the same post can join first.
-    pub fn stored_alert_confirmed(&mut self, tick: Time, now: Time) {
+    pub fn disk_alert_confirmed(&mut self, tick: Time, now: Time) {
         self.add_flush(tick.max(now + SAME_FLUSH));
     }
 
@@ -183,21 +183,21 @@ impl Schedule {
 
     /// Whether a flush at `tick` belongs to a different series of flush times than this group's last flush.
     pub fn differs_from(&self, tick: Time, interval: Duration) -> bool {
-        last_until(tick, self.moment(), interval) != self.last_tick
+        last_until(tick, self.last_flush_or_start(), interval) != self.last_tick
     }
 
     /// Moves the flush times to those of a peer, whose notification from the flush at `tick` the current flush has
     /// found. Returns `false` if the current flush has to be skipped in favour of the next of those times.
     pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
         self.move_grid(tick, interval);
-        let is_about_to_come = self.next - self.moment() < SAME_FLUSH.min(delta(interval / 2));
+        let is_about_to_come = self.next - self.last_flush_or_start() < SAME_FLUSH.min(delta(interval / 2));
         !is_about_to_come && (!is_first || self.last_tick == tick)
     }
 
     /// Ignores the notification of the flush at `tick` from now on, because it belongs to an earlier group with the
     /// same key.
     pub fn disown(&mut self, tick: Time) {
-        self.since = Some(self.moment().min(tick + TimeDelta::nanoseconds(1)));
+        self.since = Some(self.last_flush_or_start().min(tick + TimeDelta::nanoseconds(1)));
     }
 
     /// Schedules an immediate flush after a reload, as Alertmanager does, unless the group is still in its
@@ -215,7 +215,7 @@ impl Schedule {
     }
 
     /// Returns the flush times in the form that is sent to a peer which catches up after a start or a pause.
-    pub fn shared(&self) -> FlushTimes {
+    pub fn flush_times(&self) -> FlushTimes {
         FlushTimes { next: self.next, anchor: self.anchor, since: self.since, flushed_at: self.flushed_at }
     }
 
@@ -227,17 +227,17 @@ impl Schedule {
         self.since = theirs.since;
         self.flushed_at = theirs.flushed_at;
 
-        self.last_tick = last_until(self.anchor, self.moment(), interval);
+        self.last_tick = last_until(self.anchor, self.last_flush_or_start(), interval);
     }
 
-    fn moment(&self) -> Time {
+    fn last_flush_or_start(&self) -> Time {
         self.flushed_at.unwrap_or(self.began_at)
     }
 
     fn move_grid(&mut self, anchor: Time, interval: Duration) {
         self.anchor = anchor;
-        self.last_tick = last_until(anchor, self.moment(), interval);
-        self.next = next_after(anchor, self.moment(), interval);
+        self.last_tick = last_until(anchor, self.last_flush_or_start(), interval);
+        self.next = next_after(anchor, self.last_flush_or_start(), interval);
     }
 }
 
@@ -302,7 +302,7 @@ mod tests {
     fn a_confirmed_alert_waits_only_for_the_rest_of_its_first_wait() {
         for (tick, next) in [(100.0, 101.0), (110.0, 110.0), (400.0, 330.0)] {
             let mut schedule = flushed(30.0, 30.0);
-            schedule.stored_alert_confirmed(at(tick), at(100.0));
+            schedule.disk_alert_confirmed(at(tick), at(100.0));
             assert_eq!(schedule.next(), at(next));
         }
     }
@@ -324,10 +324,10 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_returns_takes_the_times_of_a_peer_but_never_waits_longer_than_its_route_says() {
+    fn a_peers_flush_times_are_adopted_but_the_wait_is_capped() {
         for (theirs, next) in [(30.0, 330.0), (9000.0, 400.0)] {
-            let mut schedule = Schedule::anew(at(100.0), at(100.0));
-            schedule.adopt(flushed(theirs, theirs).shared(), INTERVAL, INTERVAL, at(100.0));
+            let mut schedule = Schedule::starting_over(at(100.0), at(100.0));
+            schedule.adopt(flushed(theirs, theirs).flush_times(), INTERVAL, INTERVAL, at(100.0));
             assert_eq!(schedule.next(), at(next));
         }
     }

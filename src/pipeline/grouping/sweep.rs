@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{
     group::{Group, GroupState},
     groups::Groups,
-    logs::Candidate,
+    logs::IntegrationEntry,
     members::{Member, Role},
     observer::Observer,
 };
@@ -16,7 +16,7 @@ use crate::{
         durations::{DRILL_END_DUE_MAX, END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
     },
     pipeline::{
-        notify::due::{Dedup, Told},
+        notify::due::{Dedup, NotifiedAs},
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,
     },
@@ -44,10 +44,10 @@ impl GroupSweeper {
 
     /// Sweeps `group` after a delivery has ended, unless another integration still has a notification pending.
     pub fn delivered(&self, group: &Arc<Group>) {
-        let absence = self.alerts.absence();
+        let post_gaps = self.alerts.absence();
         let state = &mut *group.lock();
         if !state.removed && state.pending.is_empty() && state.members.iter().any(Member::may_leave) {
-            self.sweep(group, state, &absence, self.clock.now());
+            self.sweep(group, state, &post_gaps, self.clock.now());
         }
     }
 
@@ -56,15 +56,16 @@ impl GroupSweeper {
     ///
     /// An alert whose "resolved" is muted or postponed stays for up to [`END_DUE_MAX`]. It is marked as idle, so that
     /// the group's next alert waits only for `group_wait`.
-    pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, absence: &Absence, now: Time) {
+    pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, post_gaps: &Absence, now: Time) {
         let route = state.route.clone();
-        let is_settled = state.pending.is_empty();
-        let candidate = |integration: &Arc<IntegrationInfo>| {
+        let is_all_delivered = state.pending.is_empty();
+        let integration_entry = |integration: &Arc<IntegrationInfo>| {
             let key = integration.log_key(&group.key);
-            Candidate { integration: integration.clone(), entry: self.nflog.peek(&key), key }
+            IntegrationEntry { integration: integration.clone(), entry: self.nflog.peek(&key), key }
         };
-        let candidates: Vec<Candidate> = route.integrations.iter().map(candidate).collect();
-        let logs: Vec<_> = candidates.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
+        let integration_entries: Vec<IntegrationEntry> = route.integrations.iter().map(integration_entry).collect();
+        let logs: Vec<_> =
+            integration_entries.iter().map(|one| (one.integration.send_resolved, one.dedup(now))).collect();
 
         // Resolved alerts must not take the memory that a firing one needs. So while the memory budget is nearly used
         // up, they are kept for only one `group_interval`.
@@ -76,22 +77,24 @@ impl GroupSweeper {
             if !member.may_leave() {
                 return true;
             }
-            let fact = member.fact(absence, now);
-            if !fact.phase.is_over() {
+            let snapshot = member.snapshot(post_gaps, now);
+            if !snapshot.phase.is_over() {
                 return true;
             }
 
             let is_awaited = |(takes_ends, log): &(bool, Dedup<'_>)| {
-                (*takes_ends || !fact.phase.is_resolved()) && matches!(log.told(&fact), Told::Firing | Told::Open)
+                (*takes_ends || !snapshot.phase.is_resolved())
+                    && matches!(log.notified_as(&snapshot), NotifiedAs::Firing | NotifiedAs::MaybeFiring)
             };
-            if !is_settled || logs.iter().any(is_awaited) {
+            if !is_all_delivered || logs.iter().any(is_awaited) {
                 // `ends_at` alone is not enough: a sender may have backdated it, or it may be a stale value from disk.
-                let since = fact.ends_at.max(fact.updated_at).max(absence.started_at.unwrap_or(Time::MIN_UTC));
-                let limit = if fact.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX };
+                let since =
+                    snapshot.ends_at.max(snapshot.updated_at).max(post_gaps.started_at.unwrap_or(Time::MIN_UTC));
+                let limit = if snapshot.phase.is_resolved() { kept_for + SAME_FLUSH } else { END_DUE_MAX };
                 let is_drill = is_drill_alert(member.entry.labels());
                 let limit = if is_drill { limit.min(DRILL_END_DUE_MAX) } else { limit };
                 if now - since <= limit {
-                    if is_settled {
+                    if is_all_delivered {
                         member.role = Role::Idle;
                     }
                     return true;
@@ -103,14 +106,14 @@ impl GroupSweeper {
 
             self.observer.alert_resolved(group, &route, &member.entry);
             self.groups.finished.insert(member.hash, member.entry.fingerprint());
-            ends.push(fact.end());
+            ends.push(snapshot.end());
             false
         });
 
         // Where the receiver still has an alert as firing, the log records its end, so that the next firing counts as
         // new.
-        for candidate in &candidates {
-            self.nflog.note_ends(&candidate.key, &ends);
+        for integration_entry in &integration_entries {
+            self.nflog.note_ends(&integration_entry.key, &ends);
         }
 
         if state.members.is_empty() {

@@ -29,10 +29,10 @@ impl Target {
         };
 
         let has_key = |integration: &&Arc<IntegrationInfo>| {
-            let lane = &integration.lane;
-            *lane.receiver == *key.receiver
-                && *lane.kind == *key.integration
-                && u32::try_from(lane.index) == Ok(key.index)
+            let integration_key = &integration.integration_key;
+            *integration_key.receiver == *key.receiver
+                && *integration_key.kind == *key.integration
+                && u32::try_from(integration_key.index) == Ok(key.index)
         };
         let integration = route.integrations.iter().find(has_key)?.clone();
         Some(Target { group, route, integration, key: key.clone() })

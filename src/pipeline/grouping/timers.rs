@@ -11,13 +11,13 @@ use crate::{base::shrink::shrink, state::nflog::LogKey};
 
 #[derive(Default)]
 pub(crate) struct Timers {
-    state: Mutex<Agenda>,
+    state: Mutex<TimerState>,
     /// Wakes the task in [`Timers::sleep`] when an earlier timer is set, or when the timers are interrupted or stopped.
     changed: Notify,
 }
 
 #[derive(Default)]
-struct Agenda {
+struct TimerState {
     queue: Queue<Timer>,
     stopped: bool,
 }
@@ -27,9 +27,9 @@ pub(crate) enum Timer {
     /// Resumes a delivery whose backoff, or whose wait for the peers, is over.
     Resume(Box<LogKey>),
     /// Starts the attempts that have waited long enough for a slot under their integration's concurrency limit.
-    Lanes,
+    QueuedAttempts,
     /// Forces an attempt that still waits for a slot to start, because its send deadline has come.
-    Floor(Box<LogKey>),
+    SendDeadline(Box<LogKey>),
 }
 
 /// What the timer task does next.
@@ -159,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_due_comes_in_order_of_time_then_of_arrival() {
+    fn due_items_are_popped_by_time_then_in_order_of_insertion() {
         let start = crate::base::clock::Clock::system().monotonic();
         let at = |ms| start + Duration::from_millis(ms);
         let mut queue = Queue::default();

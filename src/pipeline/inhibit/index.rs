@@ -14,7 +14,7 @@ use crate::alert::{
 pub(super) struct Index {
     by_name: Vec<(Box<str>, ByValue)>,
     /// The indices of the rules that are candidates for every alert, ascending.
-    everywhere: Vec<usize>,
+    unindexed: Vec<usize>,
 }
 
 /// Maps each value of one label to the indices of the rules that are indexed under it, ascending.
@@ -23,25 +23,25 @@ type ByValue = HashMap<Box<str>, Vec<usize>>;
 impl Index {
     pub(super) fn new<'a>(rules: impl Iterator<Item = &'a [Matcher]>) -> Self {
         let rules: Vec<&[Matcher]> = rules.collect();
-        let crowd = crowding(&rules);
+        let rule_counts = count_rules(&rules);
 
         let mut index = Index::default();
         for (number, matchers) in rules.iter().enumerate() {
-            match matchers.iter().filter(|m| requirement(m).is_some()).min_by_key(|m| cost(m, &crowd)) {
+            match matchers.iter().filter(|m| requirement(m).is_some()).min_by_key(|m| cost(m, &rule_counts)) {
                 Some(matcher) => index.add(matcher, number),
-                None => index.everywhere.push(number),
+                None => index.unindexed.push(number),
             }
         }
         index
     }
 
     fn add(&mut self, matcher: &Matcher, rule: usize) {
-        let place = self.by_name.iter().position(|(name, _)| **name == *matcher.name()).unwrap_or_else(|| {
+        let position = self.by_name.iter().position(|(name, _)| **name == *matcher.name()).unwrap_or_else(|| {
             self.by_name.push((matcher.name().into(), ByValue::new()));
             self.by_name.len() - 1
         });
 
-        let Some((_, values)) = self.by_name.get_mut(place) else { return };
+        let Some((_, values)) = self.by_name.get_mut(position) else { return };
         for value in requirement(matcher).into_iter().flat_map(Literals::iter) {
             values.entry(value.into()).or_default().push(rule);
         }
@@ -50,7 +50,7 @@ impl Index {
     /// The number of rules that may match `labels`.
     pub(super) fn count(&self, labels: &Labels) -> usize {
         let lists = self.by_name.iter().filter_map(|(name, values)| values.get(labels.get(name).unwrap_or("")));
-        self.everywhere.len() + lists.map(Vec::len).sum::<usize>()
+        self.unindexed.len() + lists.map(Vec::len).sum::<usize>()
     }
 
     /// Calls `visit` with every rule that may match `labels`, in ascending order, until it returns false.
@@ -59,7 +59,7 @@ impl Index {
         for (name, values) in &self.by_name {
             lists.extend(values.get(labels.get(name).unwrap_or("")).map(Vec::as_slice));
         }
-        lists.push(&self.everywhere);
+        lists.push(&self.unindexed);
 
         // A rule is in only one of these lists, so merging them visits each rule once, in order.
         while let Some(list) = lists.iter_mut().filter(|list| !list.is_empty()).min_by_key(|list| list[0]) {
@@ -78,22 +78,22 @@ fn requirement(matcher: &Matcher) -> Option<Literals<'_>> {
 }
 
 /// Counts, for each label name and value, the rules that could be indexed under it.
-fn crowding<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
-    let mut crowd = HashMap::new();
+fn count_rules<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
+    let mut rule_counts = HashMap::new();
     for matcher in rules.iter().flat_map(|matchers| matchers.iter()) {
         for value in requirement(matcher).into_iter().flat_map(Literals::iter) {
-            *crowd.entry((matcher.name(), value)).or_default() += 1;
+            *rule_counts.entry((matcher.name(), value)).or_default() += 1;
         }
     }
-    crowd
+    rule_counts
 }
 
 /// Returns the most candidates that a lookup could find if a rule were indexed under the values of `matcher`.
-fn cost(matcher: &Matcher, crowd: &HashMap<(&str, &str), usize>) -> usize {
+fn cost(matcher: &Matcher, rule_counts: &HashMap<(&str, &str), usize>) -> usize {
     requirement(matcher)
         .into_iter()
         .flat_map(Literals::iter)
-        .map(|value| crowd.get(&(matcher.name(), value)).copied().unwrap_or(0))
+        .map(|value| rule_counts.get(&(matcher.name(), value)).copied().unwrap_or(0))
         .max()
         .unwrap_or(0)
 }

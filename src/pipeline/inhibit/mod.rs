@@ -22,7 +22,7 @@ use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use self::{
     index::Index,
-    sources::{PASSED_MAX, Place, Slot, Sources},
+    sources::{SKIPPED_MAX, Slot, SourceLocation, Sources},
 };
 use crate::{
     alert::{Entry, Fingerprint, Labels, Source, matcher::Matchers, own},
@@ -35,7 +35,7 @@ use crate::{
 pub struct Inhibitor {
     rules: Vec<Rule>,
     /// The rules as configured, in the same order as `rules`.
-    given: Vec<Arc<InhibitRule>>,
+    configured: Vec<Arc<InhibitRule>>,
     by_source: Index,
     by_target: Index,
     /// The distinct `equal` lists of the rules, each sorted. Many rules share one list.
@@ -75,15 +75,15 @@ impl Inhibitor {
         equals.sort_unstable();
         equals.dedup();
 
-        let place_of = |rule: &InhibitRule| equals.binary_search(&sorted(rule)).unwrap_or_default();
+        let index_of = |rule: &InhibitRule| equals.binary_search(&sorted(rule)).unwrap_or_default();
         Inhibitor {
             by_source: Index::new(rules.iter().map(|rule| &*rule.source)),
             by_target: Index::new(rules.iter().map(|rule| &*rule.target)),
             rules: rules
                 .iter()
-                .map(|rule| Rule { source: rule.source.clone(), target: rule.target.clone(), equal: place_of(rule) })
+                .map(|rule| Rule { source: rule.source.clone(), target: rule.target.clone(), equal: index_of(rule) })
                 .collect(),
-            given: rules.iter().cloned().map(Arc::new).collect(),
+            configured: rules.iter().cloned().map(Arc::new).collect(),
             equals,
             hasher: RandomState::new(),
             sources: RwLock::default(),
@@ -94,12 +94,12 @@ impl Inhibitor {
     /// Records a new or changed alert as a source of the rules that it matches. Idempotent.
     pub fn observe(&self, entry: &Arc<Entry>) {
         let labels = entry.labels();
-        let mut found: Vec<Place> = Vec::new();
+        let mut found: Vec<SourceLocation> = Vec::new();
         self.by_source.for_each(labels, |index| {
-            if let Some(rule) = self.rules.get(index).filter(|rule| takes(&rule.source, labels)) {
+            if let Some(rule) = self.rules.get(index).filter(|rule| applies_to(&rule.source, labels)) {
                 let equal = self.equal_hash(rule.equal, labels);
-                let is_target = takes(&rule.target, labels);
-                found.push(Place { rule: index, equal, is_target });
+                let is_target = applies_to(&rule.target, labels);
+                found.push(SourceLocation { rule: index, equal, is_target });
             }
             true
         });
@@ -147,7 +147,7 @@ impl Inhibitor {
     /// Returns the configured rule at `index`, as [`Inhibitor::inhibited_by`] reports it.
     #[must_use]
     pub fn rule(&self, index: usize) -> Option<Arc<InhibitRule>> {
-        self.given.get(index).cloned()
+        self.configured.get(index).cloned()
     }
 
     /// Returns the source alert with `fingerprint`, as [`Inhibitor::inhibited_by`] reports it.
@@ -175,7 +175,7 @@ impl Inhibitor {
 
         let mut found = None;
         self.by_target.for_each(labels, |index| {
-            let Some(rule) = self.rules.get(index).filter(|rule| takes(&rule.target, labels)) else { return true };
+            let Some(rule) = self.rules.get(index).filter(|rule| applies_to(&rule.target, labels)) else { return true };
             found = self.slot(&sources, rule.equal, lookup).and_then(|slot| self.active_source(index, slot, lookup));
             found.is_none()
         });
@@ -197,7 +197,7 @@ impl Inhibitor {
     fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
         let mut from = 0;
         while let Some(index) = slot.rule_from(from) {
-            let is_target = self.rules.get(index).is_some_and(|rule| takes(&rule.target, lookup.labels));
+            let is_target = self.rules.get(index).is_some_and(|rule| applies_to(&rule.target, lookup.labels));
             if is_target && let Some(found) = self.active_source(index, (hash, slot), lookup) {
                 return Some(found);
             }
@@ -233,11 +233,11 @@ impl Inhibitor {
                 })
         };
 
-        let mut passed = 0;
+        let mut skipped = 0;
         let mut first = |is_target: bool| {
             for source in slot.of(index, is_target) {
                 if !source.may_fire(lookup.now) {
-                    passed += 1;
+                    skipped += 1;
                 } else if reaches(source) && is_equal(source.labels()) {
                     return Some(source.fingerprint());
                 }
@@ -246,12 +246,12 @@ impl Inhibitor {
         };
 
         // A source that matches both sides of the rule does not inhibit an alert that does so too.
-        let may_be_of_both = slot.of(index, true).next().is_some() && !takes(&rule.source, labels);
+        let may_be_of_both = slot.of(index, true).next().is_some() && !applies_to(&rule.source, labels);
         let of_one_side = first(false);
         let of_both_sides = if may_be_of_both { first(true) } else { None };
         let found = of_one_side.into_iter().chain(of_both_sides).min();
 
-        if passed > PASSED_MAX {
+        if skipped > SKIPPED_MAX {
             lookup.untidy.push(hash);
         }
         found.map(|source| (source, index))
@@ -279,7 +279,7 @@ impl Inhibitor {
 /// Whether `side`, the source or target matchers of a rule, applies to an alert with `labels`. It applies to Carillon's
 /// own `NotificationUndelivered` alert only if it names that alert. Otherwise a broad rule could let that alert and the
 /// undelivered one inhibit each other.
-fn takes(side: &Matchers, labels: &Labels) -> bool {
+fn applies_to(side: &Matchers, labels: &Labels) -> bool {
     side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
 }
 

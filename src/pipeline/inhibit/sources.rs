@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// The maximum number of ended sources that a lookup may skip before they are moved to [`Slot::inactive`].
-pub(super) const PASSED_MAX: usize = 32;
+pub(super) const SKIPPED_MAX: usize = 32;
 /// The interval at which inactive sources are checked again. A grace period, or a clock that is set back, can make one
 /// active again without any change to the alert.
 const RECHECK_AFTER: TimeDelta = TimeDelta::seconds(1);
@@ -24,11 +24,11 @@ pub(super) struct Sources {
     /// The sources, grouped by the hash of their values for a rule's `equal` labels.
     pub slots: HashMap<u64, Slot>,
     /// Where each source is stored in `slots`, once for each rule that it matches.
-    places: HashMap<Fingerprint, Vec<Place>>,
+    locations: HashMap<Fingerprint, Vec<SourceLocation>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct SourceLocation {
     pub rule: usize,
     pub equal: u64,
     /// Whether the source also matches the rule's target side. If so, it cannot inhibit alerts that match both sides.
@@ -43,7 +43,7 @@ type Key = (usize, bool, Fingerprint);
 pub(super) struct Slot {
     sources: BTreeMap<Key, Arc<Entry>>,
     /// The sources that had ended at `checked_at`. Lookups do not visit them.
-    aside: BTreeMap<Key, Arc<Entry>>,
+    inactive: BTreeMap<Key, Arc<Entry>>,
     checked_at: Time,
 }
 
@@ -67,13 +67,14 @@ impl Slot {
     pub fn needs_recheck(&self, now: Time) -> bool {
         // `now` may lie before the last check without a wrong clock: a long listing asks about the time at which it
         // began, while flushes ask about the present.
-        !self.aside.is_empty() && (now - self.checked_at > RECHECK_AFTER || self.checked_at - now > RECHECK_AFTER * 60)
+        !self.inactive.is_empty()
+            && (now - self.checked_at > RECHECK_AFTER || self.checked_at - now > RECHECK_AFTER * 60)
     }
 
     /// Moves the sources that have ended to `inactive`, and moves back those that may fire again.
     pub fn tidy(&mut self, now: Time) {
-        let revived: Vec<_> = self.aside.extract_if(.., |_, entry| entry.may_fire(now)).collect();
-        self.aside.extend(self.sources.extract_if(.., |_, entry| !entry.may_fire(now)));
+        let revived: Vec<_> = self.inactive.extract_if(.., |_, entry| entry.may_fire(now)).collect();
+        self.inactive.extend(self.sources.extract_if(.., |_, entry| !entry.may_fire(now)));
         self.sources.extend(revived);
         self.checked_at = now;
     }
@@ -81,41 +82,41 @@ impl Slot {
 
 impl Sources {
     pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.locations.is_empty()
     }
 
-    pub fn add(&mut self, entry: &Arc<Entry>, places: Vec<Place>) {
+    pub fn add(&mut self, entry: &Arc<Entry>, locations: Vec<SourceLocation>) {
         let fingerprint = entry.fingerprint();
-        for place in &places {
-            let slot = self.slots.entry(place.equal).or_default();
-            let key = place.key(fingerprint);
-            slot.aside.remove(&key);
+        for location in &locations {
+            let slot = self.slots.entry(location.equal).or_default();
+            let key = location.key(fingerprint);
+            slot.inactive.remove(&key);
             slot.sources.insert(key, Arc::clone(entry));
         }
-        self.places.insert(fingerprint, places);
+        self.locations.insert(fingerprint, locations);
     }
 
     pub fn entry(&self, fingerprint: Fingerprint) -> Option<&Arc<Entry>> {
-        let place = self.places.get(&fingerprint)?.first()?;
-        self.slots.get(&place.equal)?.sources.get(&place.key(fingerprint))
+        let location = self.locations.get(&fingerprint)?.first()?;
+        self.slots.get(&location.equal)?.sources.get(&location.key(fingerprint))
     }
 
     pub fn remove(&mut self, fingerprint: Fingerprint) {
-        for place in self.places.remove(&fingerprint).unwrap_or_default() {
-            let Some(slot) = self.slots.get_mut(&place.equal) else { continue };
-            slot.sources.remove(&place.key(fingerprint));
-            slot.aside.remove(&place.key(fingerprint));
-            if slot.sources.is_empty() && slot.aside.is_empty() {
-                self.slots.remove(&place.equal);
+        for location in self.locations.remove(&fingerprint).unwrap_or_default() {
+            let Some(slot) = self.slots.get_mut(&location.equal) else { continue };
+            slot.sources.remove(&location.key(fingerprint));
+            slot.inactive.remove(&location.key(fingerprint));
+            if slot.sources.is_empty() && slot.inactive.is_empty() {
+                self.slots.remove(&location.equal);
             }
         }
 
-        shrink!(self.places);
+        shrink!(self.locations);
         shrink!(self.slots);
     }
 }
 
-impl Place {
+impl SourceLocation {
     fn key(&self, source: Fingerprint) -> Key {
         (self.rule, self.is_target, source)
     }

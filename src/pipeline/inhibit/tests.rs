@@ -143,7 +143,7 @@ fn a_removed_source_stops_inhibiting() {
 }
 
 #[test]
-fn many_sources_that_ran_out_are_passed_over_once_and_come_back() {
+fn many_expired_sources_become_inactive_and_inhibit_again_when_revived() {
     let inhibitor = Inhibitor::new(&[rule("s=1", "t=1", &[])]);
     let sources: Vec<_> = (0..100).map(|number| alert(&format!("s=1 n={number}"), 100)).collect();
     for source in &sources {
@@ -198,9 +198,9 @@ fn a_rule() -> impl Strategy<Value = InhibitRule> {
 
 /// Returns label set `number` of the 27 in which each of the labels a, b and c is absent, `x` or `y`.
 fn numbered(number: usize) -> String {
-    let value = |place: u32| ["", "x", "y"][number / 3usize.pow(place) % 3];
-    let pairs = ["a", "b", "c"].into_iter().zip(0..).filter(|(_, place)| !value(*place).is_empty());
-    pairs.map(|(name, place)| format!("{name}={}", value(place))).collect::<Vec<_>>().join(" ")
+    let value = |digit: u32| ["", "x", "y"][number / 3usize.pow(digit) % 3];
+    let pairs = ["a", "b", "c"].into_iter().zip(0..).filter(|(_, digit)| !value(*digit).is_empty());
+    pairs.map(|(name, digit)| format!("{name}={}", value(digit))).collect::<Vec<_>>().join(" ")
 }
 
 proptest! {

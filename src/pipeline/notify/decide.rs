@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::{
     Notification, Reason,
-    floor::Floor,
+    floor::SendDeadline,
     migration::Precedence,
-    peer::{Others, Outlook, Position},
+    peer::{PeerAttempts, PeerWaits, Position},
 };
 use crate::base::{
     clock::Time,
@@ -23,7 +23,7 @@ const ROUNDS_MAX: u32 = 3;
 
 /// The notification that an attempt has to send, as far as the decision depends on it.
 #[derive(Clone, Copy, Debug)]
-pub struct Task {
+pub struct DueNotification {
     /// Why the notification has to be sent; `None` if nothing is due.
     pub reason: Option<Reason>,
     /// When the notification became due.
@@ -33,20 +33,20 @@ pub struct Task {
     /// Whether nothing is sent and only the notification log is written, because `send_resolved` is off.
     pub log_only: bool,
     /// Whether the alerts that cause the notification were posted only to other nodes.
-    pub is_takeover: bool,
+    pub posted_elsewhere: bool,
     /// Whether this is the group's first message, and all of its alerts began before this node started.
     pub predates_node: bool,
 }
 
 /// The inputs of [`decide`].
 #[derive(Clone, Copy, Debug)]
-pub struct Situation {
+pub struct DecisionInput {
     pub now: Instant,
-    pub task: Task,
-    pub outlook: Outlook,
-    pub others: Others,
+    pub due: DueNotification,
+    pub peer_attempts: PeerAttempts,
+    pub peer_waits: PeerWaits,
     /// When the retries of the oldest undelivered firing end. It is set only while a peer is retrying.
-    pub owed_until: Option<Instant>,
+    pub retry_deadline: Option<Instant>,
     /// Until when this node, which started without state, searches for peers; `None` if it does not search.
     pub search_until: Option<Instant>,
     /// Whether the peers were asked in this attempt, and all have answered or timed out.
@@ -86,7 +86,7 @@ pub enum WaitReason {
     Search,
 }
 
-impl Task {
+impl DueNotification {
     /// Returns the end of the backoff that applies. A notification that is only logged ignores the backoff, because its
     /// group cannot be removed until the log is written.
     fn back_off_until(&self) -> Option<Instant> {
@@ -106,86 +106,86 @@ pub fn predates(notification: &Notification, started_at: Time) -> bool {
 /// the flush, the deadline is postponed with them.
 #[must_use]
 pub fn turns_begin(
-    task: &Task,
+    due: &DueNotification,
     position: &Position,
-    outlook: &Outlook,
+    peer_attempts: &PeerAttempts,
     precedence: Precedence,
-    mut floor: Floor,
-) -> (Instant, Floor) {
-    if let Some(until) = task.back_off_until() {
-        return (until, floor);
+    mut send_deadline: SendDeadline,
+) -> (Instant, SendDeadline) {
+    if let Some(until) = due.back_off_until() {
+        return (until, send_deadline);
     }
 
-    let is_page = task.reason.is_some_and(Reason::is_page);
-    let peer_has_failed = outlook.failures > 0;
-    let usual = if task.is_takeover {
+    let has_new_firing = due.reason.is_some_and(Reason::is_page);
+    let peer_has_failed = peer_attempts.failures > 0;
+    let usual = if due.posted_elsewhere {
         // The nodes that got the post go first, because their configuration may give this receiver another destination.
-        task.since + position.takeover
-    } else if is_page && !peer_has_failed {
-        task.since.checked_sub(position.head_start).unwrap_or(task.since)
+        due.since + position.takeover
+    } else if has_new_firing && !peer_has_failed {
+        due.since.checked_sub(position.head_start).unwrap_or(due.since)
     } else {
-        task.since
+        due.since
     };
-    let begin = precedence.turns_begin(task.since, usual, position);
+    let begin = precedence.turns_begin(due.since, usual, position);
 
-    if begin > task.since {
-        floor.not_before(begin + position.wait);
+    if begin > due.since {
+        send_deadline.not_before(begin + position.wait);
     }
     // Example: only the last node got the post, and its request was rejected. The first node's turn has to come after
     // the last node's.
-    if task.is_takeover && peer_has_failed {
-        floor.not_before(task.since + position.wait + position.peer_timeout);
+    if due.posted_elsewhere && peer_has_failed {
+        send_deadline.not_before(due.since + position.wait + position.peer_timeout);
     }
 
-    (begin, floor)
+    (begin, send_deadline)
 }
 
 /// Returns what the attempt does next, and the updated send deadline. The first rule that applies wins. Only two rules
 /// postpone the deadline: a new node's search for peers, and the retries of a peer that got the post.
 #[must_use]
-pub fn decide(situation: &Situation, mut floor: Floor) -> (Decision, Floor) {
-    let Situation { now, task, outlook, others, owed_until, search_until, asked } = *situation;
+pub fn decide(decision_input: &DecisionInput, mut send_deadline: SendDeadline) -> (Decision, SendDeadline) {
+    let DecisionInput { now, due, peer_attempts, peer_waits, retry_deadline, search_until, asked } = *decision_input;
     let wait = |until, reason| Decision::Wait(Wait { until, reason });
 
-    if task.reason.is_none() {
-        return (Decision::Skip, floor);
+    if due.reason.is_none() {
+        return (Decision::Skip, send_deadline);
     }
 
     // Senders repeat old alerts to a new node, which knows neither their silences nor that they were notified.
-    if task.predates_node
+    if due.predates_node
         && let Some(end) = search_until
         && now < end
     {
         let until = end.min(now + SEARCH_CHECK);
-        floor.not_before(until);
-        return (wait(until, WaitReason::Search), floor);
+        send_deadline.not_before(until);
+        return (wait(until, WaitReason::Search), send_deadline);
     }
 
     // If the configurations differ, this node's receiver of the same name may page other people than the sender meant.
     // So a node that did not get the post leaves the message to a peer that did, for as long as that peer retries.
-    if task.is_takeover
-        && !task.log_only
-        && let Some(retried_until) = outlook.retried_until
+    if due.posted_elsewhere
+        && !due.log_only
+        && let Some(retried_until) = peer_attempts.retried_until
     {
-        floor.not_before(retried_until);
-        let until = owed_until.map_or(retried_until, |deadline| deadline.min(retried_until));
-        return (wait(until, WaitReason::PeerRetries), floor);
+        send_deadline.not_before(retried_until);
+        let until = retry_deadline.map_or(retried_until, |deadline| deadline.min(retried_until));
+        return (wait(until, WaitReason::PeerRetries), send_deadline);
     }
 
     // After a peer has failed, this node's turn includes the peer's backoff. A notification that is only logged does
     // not wait for that backoff.
-    let latest_turn = if task.log_only && outlook.failures > 0 { task.since } else { floor.moment() };
-    let turn = others.turn.min(latest_turn);
+    let latest_turn = if due.log_only && peer_attempts.failures > 0 { due.since } else { send_deadline.moment() };
+    let turn = peer_waits.turn.min(latest_turn);
 
-    let barriers = [Some(task.since), task.back_off_until(), others.claim_until, Some(turn)];
+    let barriers = [Some(due.since), due.back_off_until(), peer_waits.claim_until, Some(turn)];
     let decision = match barriers.into_iter().flatten().find(|until| *until > now) {
-        Some(until) if others.claim_until == Some(until) => wait(until, WaitReason::Claimed),
-        Some(until) if task.back_off_until() == Some(until) => wait(until, WaitReason::BackOff),
+        Some(until) if peer_waits.claim_until == Some(until) => wait(until, WaitReason::Claimed),
+        Some(until) if due.back_off_until() == Some(until) => wait(until, WaitReason::BackOff),
         Some(until) => wait(until, WaitReason::Position),
         None if asked => Decision::Send,
         None => Decision::Ask,
     };
-    (decision, floor)
+    (decision, send_deadline)
 }
 
 /// Returns the pause after a peer won the claim, when this node has asked `rounds` times. Returns `None` while `rounds`
@@ -211,66 +211,76 @@ mod tests {
         base + Duration::from_millis(offset_ms)
     }
 
-    fn due(now: Instant, since: Instant, retry_at: Option<Instant>, others: Others) -> Situation {
-        let task = Task {
+    fn decision_input(now: Instant, since: Instant, retry_at: Option<Instant>, peer_waits: PeerWaits) -> DecisionInput {
+        let due = DueNotification {
             reason: Some(Reason::FirstNotification),
             since,
             retry_at,
             log_only: false,
-            is_takeover: false,
+            posted_elsewhere: false,
             predates_node: false,
         };
-        Situation { now, task, outlook: Outlook::default(), others, owed_until: None, search_until: None, asked: false }
+        DecisionInput {
+            now,
+            due,
+            peer_attempts: PeerAttempts::default(),
+            peer_waits,
+            retry_deadline: None,
+            search_until: None,
+            asked: false,
+        }
     }
 
     /// Calls the real `decide` with a send deadline that is too far away to matter.
-    fn decide(s: &Situation) -> Decision {
-        let (decision, _) = super::decide(s, Floor::new(moment(s.now, 1_000_000), Duration::ZERO));
+    fn decide(s: &DecisionInput) -> Decision {
+        let (decision, _) = super::decide(s, SendDeadline::new(moment(s.now, 1_000_000), Duration::ZERO));
         decision
     }
 
     #[test]
-    fn the_floor_moves_to_the_end_of_a_peers_retries_only_for_a_takeover() {
+    fn a_peers_retries_postpone_the_send_deadline_only_for_alerts_posted_elsewhere() {
         let now = base();
         let until = moment(now, 60_000);
-        let floor = Floor::new(now, Duration::ZERO);
-        let mut s = due(now, now, None, Others { claim_until: None, turn: now });
-        s.outlook.retried_until = Some(until);
-        assert_eq!(super::decide(&s, floor), (Decision::Ask, floor));
+        let send_deadline = SendDeadline::new(now, Duration::ZERO);
+        let mut s = decision_input(now, now, None, PeerWaits { claim_until: None, turn: now });
+        s.peer_attempts.retried_until = Some(until);
+        assert_eq!(super::decide(&s, send_deadline), (Decision::Ask, send_deadline));
 
-        s.task.is_takeover = true;
-        let (_, moved) = super::decide(&s, floor);
+        s.due.posted_elsewhere = true;
+        let (_, moved) = super::decide(&s, send_deadline);
         assert_eq!(moved.moment(), until);
     }
 
     #[test]
-    fn a_takeover_waits_for_a_peer_that_retries_and_no_other_task_does() {
+    fn only_a_message_of_alerts_posted_elsewhere_waits_for_a_retrying_peer() {
         let now = base();
         let until = moment(base(), 60_000);
-        let mut s = due(now, now, None, Others { claim_until: None, turn: now });
-        s.outlook.retried_until = Some(until);
+        let mut s = decision_input(now, now, None, PeerWaits { claim_until: None, turn: now });
+        s.peer_attempts.retried_until = Some(until);
         assert_eq!(decide(&s), Decision::Ask);
 
-        s.task.is_takeover = true;
+        s.due.posted_elsewhere = true;
         assert_eq!(decide(&s), Decision::Wait(Wait { until, reason: WaitReason::PeerRetries }));
 
-        s.task.log_only = true;
+        s.due.log_only = true;
         assert_eq!(decide(&s), Decision::Ask);
     }
 
     #[test]
-    fn only_what_predates_the_node_waits_for_the_search_and_no_longer_than_that_lasts() {
+    fn only_alerts_older_than_the_node_wait_until_its_search_for_peers_ends() {
         let now = base();
         let end = moment(now, 1500);
-        let mut s =
-            Situation { search_until: Some(end), ..due(now, now, None, Others { claim_until: None, turn: now }) };
+        let mut s = DecisionInput {
+            search_until: Some(end),
+            ..decision_input(now, now, None, PeerWaits { claim_until: None, turn: now })
+        };
         assert_eq!(decide(&s), Decision::Ask);
 
-        s.task.predates_node = true;
+        s.due.predates_node = true;
         for until in [moment(now, 1000), end] {
-            let (decision, floor) = super::decide(&s, Floor::new(now, Duration::ZERO));
+            let (decision, send_deadline) = super::decide(&s, SendDeadline::new(now, Duration::ZERO));
             assert_eq!(decision, Decision::Wait(Wait { until, reason: WaitReason::Search }));
-            assert_eq!(floor.moment(), until);
+            assert_eq!(send_deadline.moment(), until);
             s.now = until;
         }
         assert_eq!(decide(&s), Decision::Ask);
@@ -288,8 +298,8 @@ mod tests {
             turn in 0u64..100_000,
         ) {
             let base = base();
-            let others = Others { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) };
-            let mut s = due(moment(base, now), moment(base, tick), retry.map(|ms| moment(base, ms)), others);
+            let peer_waits = PeerWaits { claim_until: claim.map(|ms| moment(base, ms)), turn: moment(base, turn) };
+            let mut s = decision_input(moment(base, now), moment(base, tick), retry.map(|ms| moment(base, ms)), peer_waits);
             let last = [tick, retry.unwrap_or(0), claim.unwrap_or(0), turn, now].into_iter().max().unwrap_or(0);
 
             let mut steps = 0;
@@ -312,12 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_due_is_skipped_whatever_else_holds() {
+    fn a_notification_that_is_not_due_is_skipped_despite_any_wait() {
         let now = base();
         let later = now + Duration::from_secs(1);
-        let others = Others { claim_until: Some(later), turn: later };
-        let mut s = due(now, later, Some(later), others);
-        s.task.reason = None;
+        let peer_waits = PeerWaits { claim_until: Some(later), turn: later };
+        let mut s = decision_input(now, later, Some(later), peer_waits);
+        s.due.reason = None;
 
         assert_eq!(decide(&s), Decision::Skip);
     }
@@ -325,10 +335,10 @@ mod tests {
     #[test]
     fn nothing_is_sent_without_asking_first() {
         let now = base();
-        let others = Others { claim_until: None, turn: now };
-        let s = due(now, now, None, others);
+        let peer_waits = PeerWaits { claim_until: None, turn: now };
+        let s = decision_input(now, now, None, peer_waits);
 
         assert_eq!(decide(&s), Decision::Ask);
-        assert_eq!(decide(&Situation { asked: true, ..s }), Decision::Send);
+        assert_eq!(decide(&DecisionInput { asked: true, ..s }), Decision::Send);
     }
 }

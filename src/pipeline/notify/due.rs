@@ -13,7 +13,7 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Reason, owed::Owed};
+use super::{Reason, owed::UndeliveredFirings};
 use crate::{
     alert::Phase,
     base::{
@@ -23,11 +23,11 @@ use crate::{
     state::nflog::{AlertHash, History, LastStatus, LogEntry},
 };
 
-pub use super::fact::{Fact, Muting, Told};
+pub use super::fact::{AlertSnapshot, Muting, NotifiedAs};
 
 /// The settings of the route and the integration that the dedup stage depends on.
 #[derive(Clone, Copy, Debug)]
-pub struct Terms {
+pub struct DedupSettings {
     pub send_resolved: bool,
     pub group_interval: Duration,
     pub repeat_interval: Duration,
@@ -56,7 +56,7 @@ impl Flush {
 
 /// The dedup stage's result for one alert: how the next message lists it, and whether it makes that message due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum DedupStatus {
     /// The alert is listed as firing, and makes the message due because the receiver lacks it.
     NewFiring,
     /// The alert is listed as firing. The receiver has it already, so it is due again only as a repeat.
@@ -73,37 +73,37 @@ pub enum Standing {
     QuietEnd,
     /// The alert has ended, but is in its grace period, in which its sender may post it again after this node was down.
     /// It is left out, and a message that would close the group's incident waits for the grace period.
-    Awaited,
+    InGrace,
     LeftOut,
 }
 
-impl Standing {
-    const COUNT: usize = Standing::LeftOut as usize + 1;
+impl DedupStatus {
+    const COUNT: usize = DedupStatus::LeftOut as usize + 1;
 
     #[must_use]
     pub fn is_firing(self) -> bool {
-        matches!(self, Standing::NewFiring | Standing::Firing | Standing::QuietFiring)
+        matches!(self, DedupStatus::NewFiring | DedupStatus::Firing | DedupStatus::QuietFiring)
     }
 
     #[must_use]
     pub fn is_end(self) -> bool {
-        matches!(self, Standing::End | Standing::UnknownEnd | Standing::QuietEnd)
+        matches!(self, DedupStatus::End | DedupStatus::UnknownEnd | DedupStatus::QuietEnd)
     }
 }
 
 /// Compares a group's alerts with the notification log's entry for one integration.
 pub struct Dedup<'a> {
     entry: Option<&'a LogEntry>,
-    owed: Option<&'a Owed>,
+    undelivered: Option<&'a UndeliveredFirings>,
     now: Time,
     /// When the request of the last message began, computed on first use.
-    last_sent: OnceCell<Option<Time>>,
+    last_requested_at: OnceCell<Option<Time>>,
 }
 
 impl<'a> Dedup<'a> {
     #[must_use]
-    pub fn new(entry: Option<&'a LogEntry>, owed: Option<&'a Owed>, now: Time) -> Self {
-        Dedup { entry, owed, now, last_sent: OnceCell::new() }
+    pub fn new(entry: Option<&'a LogEntry>, undelivered: Option<&'a UndeliveredFirings>, now: Time) -> Self {
+        Dedup { entry, undelivered, now, last_requested_at: OnceCell::new() }
     }
 
     fn history(&self, alert: AlertHash) -> Option<&'a History> {
@@ -112,25 +112,26 @@ impl<'a> Dedup<'a> {
 
     /// Whether a request that was answered at `answered_at` belongs to the last message. If requests of two nodes
     /// overlap, both do.
-    fn is_in_last(&self, done: Time) -> bool {
+    fn is_in_last(&self, answered_at: Time) -> bool {
         self.entry.is_some_and(|entry| {
-            done == entry.notified_at || Some(done) >= *self.last_sent.get_or_init(|| last_sent(entry))
+            answered_at == entry.notified_at
+                || Some(answered_at) >= *self.last_requested_at.get_or_init(|| last_requested_at(entry))
         })
     }
 
     /// Returns how the receiver was last notified of the alert.
     #[must_use]
-    pub fn told(&self, fact: &Fact) -> Told {
-        self.history(fact.hash).map_or(Told::Nothing, |history| self.told_by(history, fact))
+    pub fn notified_as(&self, snapshot: &AlertSnapshot) -> NotifiedAs {
+        self.history(snapshot.hash).map_or(NotifiedAs::Nothing, |history| self.notified_as_in(history, snapshot))
     }
 
     #[inline]
-    fn told_by(&self, history: &History, fact: &Fact) -> Told {
-        match fact.told(history, |done| self.is_in_last(done)) {
+    fn notified_as_in(&self, history: &History, snapshot: &AlertSnapshot) -> NotifiedAs {
+        match snapshot.notified_as(history, |answered_at| self.is_in_last(answered_at)) {
             // Example: a peer notifies this alert at 30. A partitioned node lacks the alert, and its "all resolved" of
             // the same flush arrives at 36.
-            Told::Firing if self.may_be_closed() => Told::Open,
-            told => told,
+            NotifiedAs::Firing if self.may_be_closed() => NotifiedAs::MaybeFiring,
+            notified_as => notified_as,
         }
     }
 
@@ -142,51 +143,54 @@ impl<'a> Dedup<'a> {
     /// has a resolution that this node's copy has missed.
     #[must_use]
     #[inline]
-    pub fn standing(&self, fact: &Fact) -> (Standing, Fact) {
+    pub fn dedup_status(&self, snapshot: &AlertSnapshot) -> (DedupStatus, AlertSnapshot) {
         use Phase::{Awaited, Ended, Expired, Firing, Held, Unconfirmed};
 
-        let history = self.history(fact.hash);
-        let missed_end = history.and_then(|history| fact.with_missed_end(history, self.now));
-        let fact = missed_end.unwrap_or(*fact);
-        let told = history.map_or(Told::Nothing, |history| self.told_by(history, &fact));
+        let history = self.history(snapshot.hash);
+        let missed_end = history.and_then(|history| snapshot.with_missed_end(history, self.now));
+        let snapshot = missed_end.unwrap_or(*snapshot);
+        let notified_as = history.map_or(NotifiedAs::Nothing, |history| self.notified_as_in(history, &snapshot));
 
         // Example: a mute time interval begins at 50, and the firing from 30 is still undelivered at the flush at 60.
         // If the receiver has failed, the retries end there, as in Alertmanager. If the firing has only waited for a
         // peer, it is still sent.
-        let owed = self.owed.filter(|owed| !owed.got_error() || fact.muting != Muting::Interval);
-        let is_owed = || owed.is_some_and(|owed| owed.has(fact.hash, self.entry));
+        let undelivered =
+            self.undelivered.filter(|undelivered| !undelivered.got_error() || snapshot.muting != Muting::Interval);
+        let is_undelivered = || undelivered.is_some_and(|undelivered| undelivered.has(snapshot.hash, self.entry));
 
         let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
         // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes
         // at 70 and ends at 95. By the dates, the receiver has this firing's resolution. But no "resolved" was sent
         // after the firing came, so it stays undelivered.
         let is_closed = || {
-            let ended_at = fact.accepted_at.max(fact.ends_at.min(fact.updated_at));
-            told == Told::Over && fact.phase.is_over() && (missed_end.is_some() || was_closed_after(ended_at))
+            let ended_at = snapshot.accepted_at.max(snapshot.ends_at.min(snapshot.updated_at));
+            notified_as == NotifiedAs::Over
+                && snapshot.phase.is_over()
+                && (missed_end.is_some() || was_closed_after(ended_at))
         };
 
-        let standing = match (fact.muting, fact.phase, told) {
-            (Muting::None | Muting::Interval, ..) if is_owed() && !is_closed() => Standing::NewFiring,
-            (Muting::UntilResolved, Expired | Ended, Told::Firing | Told::Open) => Standing::End,
+        let dedup_status = match (snapshot.muting, snapshot.phase, notified_as) {
+            (Muting::None | Muting::Interval, ..) if is_undelivered() && !is_closed() => DedupStatus::NewFiring,
+            (Muting::UntilResolved, Expired | Ended, NotifiedAs::Firing | NotifiedAs::MaybeFiring) => DedupStatus::End,
             (Muting::Suppressed | Muting::Interval | Muting::UntilResolved, ..)
-            | (_, Awaited | Held | Expired | Ended, Told::Over) => Standing::LeftOut,
+            | (_, Awaited | Held | Expired | Ended, NotifiedAs::Over) => DedupStatus::LeftOut,
 
-            (Muting::None, Firing, Told::Firing) => Standing::Firing,
-            (Muting::None, Firing, _) => Standing::NewFiring,
-            (_, Expired | Ended, Told::Firing | Told::Open) => Standing::End,
-            (Muting::None, Expired | Ended, Told::Nothing) => Standing::UnknownEnd,
-            (_, Expired | Ended, _) => Standing::QuietEnd,
+            (Muting::None, Firing, NotifiedAs::Firing) => DedupStatus::Firing,
+            (Muting::None, Firing, _) => DedupStatus::NewFiring,
+            (_, Expired | Ended, NotifiedAs::Firing | NotifiedAs::MaybeFiring) => DedupStatus::End,
+            (Muting::None, Expired | Ended, NotifiedAs::Nothing) => DedupStatus::UnknownEnd,
+            (_, Expired | Ended, _) => DedupStatus::QuietEnd,
 
             // An acknowledged alert goes to no new receiver. It is only sent to correct a receiver that was told
             // "resolved" after the acknowledgement.
-            (Muting::Acknowledged(_), Firing, Told::Firing | Told::Open) => Standing::QuietFiring,
-            (Muting::Acknowledged(since), Firing, _) if was_closed_after(since) => Standing::NewFiring,
+            (Muting::Acknowledged(_), Firing, NotifiedAs::Firing | NotifiedAs::MaybeFiring) => DedupStatus::QuietFiring,
+            (Muting::Acknowledged(since), Firing, _) if was_closed_after(since) => DedupStatus::NewFiring,
 
-            (_, Unconfirmed, Told::Firing) => Standing::QuietFiring,
-            (_, Awaited, Told::Firing) => Standing::Awaited,
-            (_, Firing | Unconfirmed | Awaited | Held, _) => Standing::LeftOut,
+            (_, Unconfirmed, NotifiedAs::Firing) => DedupStatus::QuietFiring,
+            (_, Awaited, NotifiedAs::Firing) => DedupStatus::InGrace,
+            (_, Firing | Unconfirmed | Awaited | Held, _) => DedupStatus::LeftOut,
         };
-        (standing, fact)
+        (dedup_status, snapshot)
     }
 
     /// Returns why the integration must be notified now; `None` if nothing is due.
@@ -196,33 +200,34 @@ impl<'a> Dedup<'a> {
     #[must_use]
     pub fn reason(
         &self,
-        facts: &[Fact],
-        terms: Terms,
+        snapshots: &[AlertSnapshot],
+        settings: DedupSettings,
         flush: Flush,
         lifted: Option<&dyn Fn(usize, Time) -> bool>,
     ) -> Option<Reason> {
-        let made_at = self.made_at(facts, terms, flush);
-        let found = self.standings(facts, terms, flush, made_at);
-        let has = |standing| found[standing as usize];
+        let made_at = self.made_at(snapshots, settings, flush);
+        let found = self.dedup_statuses(snapshots, settings, flush, made_at);
+        let has = |dedup_status| found[dedup_status as usize];
         let is_open = || self.entry.is_some_and(says_firing);
 
-        if has(Standing::NewFiring) {
+        if has(DedupStatus::NewFiring) {
             return Some(if is_open() { Reason::NewAlertsAdded } else { Reason::FirstNotification });
         }
 
-        if !has(Standing::Firing) && !has(Standing::QuietFiring) {
-            let has_other_end = has(Standing::UnknownEnd) || has(Standing::QuietEnd);
-            let closes = has(Standing::End) || (has_other_end && is_open());
-            let waits = || has(Standing::Awaited) || self.would_close_through_silence(facts);
+        if !has(DedupStatus::Firing) && !has(DedupStatus::QuietFiring) {
+            let has_other_end = has(DedupStatus::UnknownEnd) || has(DedupStatus::QuietEnd);
+            let closes = has(DedupStatus::End) || (has_other_end && is_open());
+            let waits = || has(DedupStatus::InGrace) || self.would_close_through_silence(snapshots);
             return (closes && !waits()).then_some(Reason::AllAlertsResolved);
         }
 
-        if terms.send_resolved && (has(Standing::End) || has(Standing::UnknownEnd)) {
+        if settings.send_resolved && (has(DedupStatus::End) || has(DedupStatus::UnknownEnd)) {
             return Some(Reason::SomeAlertsResolved);
         }
 
-        let is_repeat =
-            has(Standing::Firing) && made_at.is_none() && self.is_repeat_due(facts, terms, flush.tick, lifted);
+        let is_repeat = has(DedupStatus::Firing)
+            && made_at.is_none()
+            && self.is_repeat_due(snapshots, settings, flush.tick, lifted);
         is_repeat.then_some(Reason::RepeatIntervalElapsed)
     }
 
@@ -231,18 +236,27 @@ impl<'a> Dedup<'a> {
     ///
     /// An unmuted resolution does close the incident, as in Alertmanager. Otherwise a long silence would keep the
     /// incident open, and the group's later alerts would page nobody.
-    fn would_close_through_silence(&self, facts: &[Fact]) -> bool {
-        let standings = || facts.iter().map(|fact| self.standing(fact));
-        let may_fire = |fact: &Fact| !fact.phase.is_over() || fact.phase == Phase::Awaited;
-        let is_open = |fact: &Fact| may_fire(fact) && matches!(self.told(fact), Told::Firing | Told::Open);
+    fn would_close_through_silence(&self, snapshots: &[AlertSnapshot]) -> bool {
+        let dedup_statuses = || snapshots.iter().map(|snapshot| self.dedup_status(snapshot));
+        let may_fire = |snapshot: &AlertSnapshot| !snapshot.phase.is_over() || snapshot.phase == Phase::Awaited;
+        let is_open = |snapshot: &AlertSnapshot| {
+            may_fire(snapshot) && matches!(self.notified_as(snapshot), NotifiedAs::Firing | NotifiedAs::MaybeFiring)
+        };
 
-        standings().all(|(standing, fact)| !standing.is_end() || fact.muting == Muting::UntilResolved)
-            && standings().any(|(_, fact)| is_open(&fact))
+        dedup_statuses()
+            .all(|(dedup_status, snapshot)| !dedup_status.is_end() || snapshot.muting == Muting::UntilResolved)
+            && dedup_statuses().any(|(_, snapshot)| is_open(&snapshot))
     }
 
     /// Returns for each [`DedupStatus`] whether some alert has it for the purposes of this flush. `made_at` is the
     /// result of [`Dedup::made_at`].
-    fn standings(&self, facts: &[Fact], terms: Terms, flush: Flush, made_at: Option<Time>) -> [bool; Standing::COUNT] {
+    fn dedup_statuses(
+        &self,
+        snapshots: &[AlertSnapshot],
+        settings: DedupSettings,
+        flush: Flush,
+        made_at: Option<Time>,
+    ) -> [bool; DedupStatus::COUNT] {
         // Example: a peer has sent this flush's message at 30. An alert from 32 waits for the next flush, as it would
         // on a single node. An alert from 20 that the message lacked is still due: the peer did not have the alert, or
         // was delaying its resolution.
@@ -251,39 +265,50 @@ impl<'a> Dedup<'a> {
         // Example: two sites with different configurations have the same group key, and each site's message lacks the
         // other's alerts. They would page alternately at every flush. The other site's "resolved" does count, since it
         // may close this site's incident.
-        let own_sent = LazyCell::new(|| self.last_sent_of_group(facts));
-        let is_still_told = |fact: &Fact| {
-            let is_current = |done| flush.tick < plus(done, terms.repeat_interval) && Some(done) >= *own_sent;
-            fact.phase == Phase::Firing
+        let own_requested_at = LazyCell::new(|| self.last_requested_at_of_group(snapshots));
+        let is_still_notified = |snapshot: &AlertSnapshot| {
+            let is_current = |answered_at| {
+                flush.tick < plus(answered_at, settings.repeat_interval) && Some(answered_at) >= *own_requested_at
+            };
+            snapshot.phase == Phase::Firing
                 && !self.may_be_closed()
-                && self.told(fact) == Told::Open
-                && self.history(fact.hash).is_some_and(|history| fact.told(history, is_current) == Told::Firing)
+                && self.notified_as(snapshot) == NotifiedAs::MaybeFiring
+                && self
+                    .history(snapshot.hash)
+                    .is_some_and(|history| snapshot.notified_as(history, is_current) == NotifiedAs::Firing)
         };
 
-        let mut found = [false; Standing::COUNT];
-        for fact in facts {
-            let standing = match self.standing(fact) {
+        let mut found = [false; DedupStatus::COUNT];
+        for snapshot in snapshots {
+            let dedup_status = match self.dedup_status(snapshot) {
                 // Example: an acknowledged alert resolves at 60 and fires again at 70. Without `send_resolved` the
                 // receiver has heard of no resolution, so there is nothing to correct.
-                (Standing::NewFiring, Fact { muting: Muting::Acknowledged(_), .. }) if !terms.send_resolved => {
-                    Standing::LeftOut
+                (DedupStatus::NewFiring, AlertSnapshot { muting: Muting::Acknowledged(_), .. })
+                    if !settings.send_resolved =>
+                {
+                    DedupStatus::LeftOut
                 }
-                (Standing::NewFiring, fact) if is_later(fact.accepted_at) || is_still_told(&fact) => {
-                    Standing::QuietFiring
+                (DedupStatus::NewFiring, snapshot)
+                    if is_later(snapshot.accepted_at) || is_still_notified(&snapshot) =>
+                {
+                    DedupStatus::QuietFiring
                 }
-                (standing, fact) if standing.is_end() && is_later(fact.ends_at) => Standing::LeftOut,
-                (standing, _) => standing,
+                (dedup_status, snapshot) if dedup_status.is_end() && is_later(snapshot.ends_at) => DedupStatus::LeftOut,
+                (dedup_status, _) => dedup_status,
             };
-            found[standing as usize] = true;
+            found[dedup_status as usize] = true;
         }
         found
     }
 
     /// Returns when the request of this group's last message began. Ignores another node's messages that listed only
     /// firing alerts which this group lacks. `None` if no alert of the group was notified as firing.
-    fn last_sent_of_group(&self, facts: &[Fact]) -> Option<Time> {
-        let members: HashSet<AlertHash> = facts.iter().map(|fact| fact.hash).collect();
-        let own = facts.iter().filter_map(|fact| self.history(fact.hash)?.fired).max_by_key(|fired| fired.sent)?;
+    fn last_requested_at_of_group(&self, snapshots: &[AlertSnapshot]) -> Option<Time> {
+        let members: HashSet<AlertHash> = snapshots.iter().map(|snapshot| snapshot.hash).collect();
+        let own = snapshots
+            .iter()
+            .filter_map(|snapshot| self.history(snapshot.hash)?.fired)
+            .max_by_key(|fired| fired.sent)?;
 
         let is_foreign = |alert: AlertHash, history: &History| {
             let LastStatus::Fired(fired) = history.last_status() else { return false };
@@ -300,51 +325,51 @@ impl<'a> Dedup<'a> {
     /// It does so if some node sent it for a flush less than `group_interval` before this one, and it listed one of the
     /// group's alerts as firing. A flush time far in the future comes from a wrong clock and is ignored.
     #[must_use]
-    pub fn made_at(&self, facts: &[Fact], terms: Terms, flush: Flush) -> Option<Time> {
+    pub fn made_at(&self, snapshots: &[AlertSnapshot], settings: DedupSettings, flush: Flush) -> Option<Time> {
         let entry = self.entry?;
-        let interval = terms.group_interval;
+        let interval = settings.group_interval;
 
         // Example: a peer's message is for its flush at 30.002. This node's flush at 330.001 is the next flush, not the
         // same one.
         let is_before_next = flush.tick + tick_tolerance(interval) < plus(entry.due_at, interval);
         let is_within = is_before_next && entry.due_at <= plus(flush.tick, interval);
-        let stands_for_flush = is_within && flush.owns(entry.due_at) && self.continues(facts);
+        let stands_for_flush = is_within && flush.owns(entry.due_at) && self.continues(snapshots);
         stands_for_flush.then_some(entry.due_at)
     }
 
     /// Whether the last message listed one of the firings in `snapshots`. If not, the message may be from a node with
     /// another configuration, whose groups have the same keys.
     #[must_use]
-    pub fn continues(&self, facts: &[Fact]) -> bool {
-        facts.iter().any(|fact| self.told(fact) == Told::Firing)
+    pub fn continues(&self, snapshots: &[AlertSnapshot]) -> bool {
+        snapshots.iter().any(|snapshot| self.notified_as(snapshot) == NotifiedAs::Firing)
     }
 
     /// Whether an alert that the last message listed as firing still fires, muted or not.
     #[must_use]
-    pub fn last_still_fires(&self, facts: &[Fact]) -> bool {
-        facts.iter().any(|fact| !fact.phase.is_over() && self.told(fact) == Told::Firing)
+    pub fn last_still_fires(&self, snapshots: &[AlertSnapshot]) -> bool {
+        snapshots.iter().any(|snapshot| !snapshot.phase.is_over() && self.notified_as(snapshot) == NotifiedAs::Firing)
     }
 
     fn is_repeat_due(
         &self,
-        facts: &[Fact],
-        terms: Terms,
+        snapshots: &[AlertSnapshot],
+        settings: DedupSettings,
         tick: Time,
         lifted: Option<&dyn Fn(usize, Time) -> bool>,
     ) -> bool {
         let Some(entry) = self.entry else { return false };
         let outlasts_silence = |lifted: &dyn Fn(usize, Time) -> bool| {
-            facts.iter().enumerate().any(|(place, fact)| {
-                fact.muting == Muting::None
-                    && fact.phase == Phase::Firing
-                    && matches!(entry.status(fact.hash), LastStatus::Fired(status) if lifted(place, status.sent))
+            snapshots.iter().enumerate().any(|(index, snapshot)| {
+                snapshot.muting == Muting::None
+                    && snapshot.phase == Phase::Firing
+                    && matches!(entry.status(snapshot.hash), LastStatus::Fired(status) if lifted(index, status.sent))
             })
         };
 
-        let tick = tick + tick_tolerance(terms.group_interval);
+        let tick = tick + tick_tolerance(settings.group_interval);
         // The first comparison is cheap, and saves idle groups a pass over the entry.
-        let is_over = plus(entry.due_at, terms.repeat_interval) <= tick
-            && repeat_at(entry, terms.group_interval, terms.repeat_interval) <= tick;
+        let is_over = plus(entry.due_at, settings.repeat_interval) <= tick
+            && repeat_at(entry, settings.group_interval, settings.repeat_interval) <= tick;
         is_over || lifted.is_some_and(outlasts_silence)
     }
 }
@@ -355,7 +380,7 @@ impl<'a> Dedup<'a> {
 pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Duration) -> Time {
     // This keeps the gap between a message and its repeat above `repeat_interval` minus half a `group_interval`.
     let on_time = delta(ON_TIME).min(delta(group_interval / 2) - tick_tolerance(group_interval));
-    let late = last_sent(entry).and_then(|sent| sent.checked_sub_signed(on_time));
+    let late = last_requested_at(entry).and_then(|requested_at| requested_at.checked_sub_signed(on_time));
 
     let counts_from = late.map_or(entry.due_at, |late| late.max(entry.due_at));
     plus(counts_from, repeat_interval)
@@ -374,15 +399,15 @@ fn plus(at: Time, interval: Duration) -> Time {
 /// Whether the last message in `entry` listed firing alerts, which means that the group is open.
 #[must_use]
 pub fn says_firing(entry: &LogEntry) -> bool {
-    let sent = last_sent(entry);
+    let requested_at = last_requested_at(entry);
     entry.histories().any(|(_, history)| match history.last_status() {
-        LastStatus::Fired(fired) => Some(fired.done) >= sent && !entry.may_be_closed(),
+        LastStatus::Fired(fired) => Some(fired.done) >= requested_at && !entry.may_be_closed(),
         LastStatus::Unsure => true,
         LastStatus::Resolved(_) | LastStatus::None => false,
     })
 }
 
-fn last_sent(entry: &LogEntry) -> Option<Time> {
+fn last_requested_at(entry: &LogEntry) -> Option<Time> {
     entry.histories().filter_map(|(_, history)| history.last_begun()).max()
 }
 

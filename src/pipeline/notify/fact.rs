@@ -31,11 +31,11 @@ pub enum Muting {
 
 /// The state of one alert at one flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fact {
+pub struct AlertSnapshot {
     pub hash: AlertHash,
     pub phase: Phase,
     pub muting: Muting,
-    pub period: u64,
+    pub firing_number: u64,
     pub accepted_at: Time,
     /// When the alert was last posted.
     pub updated_at: Time,
@@ -49,25 +49,25 @@ pub struct Fact {
 
 /// How a receiver was last notified of an alert, relative to the firing that this node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum NotifiedAs {
     /// The receiver has had no notification of this firing.
     Nothing,
     /// The last message listed the alert as firing.
     Firing,
     /// The receiver may believe that the alert fires, but is not up to date. For example, a later message lacked the
     /// alert, or the alert has resolved and fired again since.
-    Open,
+    MaybeFiring,
     /// The last message listed the resolution of an earlier firing.
     EarlierEnd,
     /// The receiver was notified of the resolution of this firing, or of a later firing.
     Over,
 }
 
-impl Fact {
+impl AlertSnapshot {
     /// Returns the snapshot of an unmuted alert. Its phase follows from its `endsAt` alone, as if no post was missed.
     #[must_use]
     pub fn of(alert: &Alert, hash: AlertHash, now: Time) -> Self {
-        Fact::in_phase(alert, hash, alert.plain_phase(now))
+        AlertSnapshot::in_phase(alert, hash, alert.plain_phase(now))
     }
 
     #[must_use]
@@ -76,11 +76,11 @@ impl Fact {
         let start = alert.newest_start();
         let starts_ahead = clock::is_after(start, alert.updated_at, NETWORK_DELAY);
 
-        Fact {
+        AlertSnapshot {
             hash,
             phase,
             muting: Muting::None,
-            period: alert.period,
+            firing_number: alert.period,
             accepted_at: alert.accepted_at,
             updated_at: alert.updated_at,
             newest_start: if starts_ahead { alert.accepted_at } else { start },
@@ -104,7 +104,7 @@ impl Fact {
     pub fn end(&self) -> End {
         let explicit = self.phase == Phase::Ended;
         let ends_at = self.ends_at.max(self.newest_start);
-        End { alert: self.hash, period: self.period, explicit, ends_at }
+        End { alert: self.hash, period: self.firing_number, explicit, ends_at }
     }
 
     fn began_after(&self, end: Time) -> bool {
@@ -118,7 +118,7 @@ impl Fact {
     /// show that the alert fires again.
     #[must_use]
     #[inline]
-    pub fn with_missed_end(&self, history: &History, now: Time) -> Option<Fact> {
+    pub fn with_missed_end(&self, history: &History, now: Time) -> Option<AlertSnapshot> {
         // An Alertmanager's entry does not say why or when an alert ended, only when the resolution was notified.
         let notified = history.resolved.as_ref().filter(|end| match end.writer {
             Writer::UNKNOWN => {
@@ -135,24 +135,24 @@ impl Fact {
             return None;
         }
 
-        Some(Fact { phase: self.phase.after_logged_end()?, ends_at: end, ..*self })
+        Some(AlertSnapshot { phase: self.phase.after_logged_end()?, ends_at: end, ..*self })
     }
 
     /// Returns how the alert was last notified, according to `history`. `is_in_last` says whether a request that was
     /// answered at the given time belongs to the group's last message.
     #[inline]
-    pub(super) fn told(&self, history: &History, is_in_last: impl Fn(Time) -> bool) -> Told {
+    pub(super) fn notified_as(&self, history: &History, is_in_last: impl Fn(Time) -> bool) -> NotifiedAs {
         match history.last_status() {
-            LastStatus::None => Told::Nothing,
-            LastStatus::Unsure => Told::Open,
-            LastStatus::Fired(fired) if self.phase.is_over() && self.is_older_than(fired) => Told::Over,
+            LastStatus::None => NotifiedAs::Nothing,
+            LastStatus::Unsure => NotifiedAs::MaybeFiring,
+            LastStatus::Fired(fired) if self.phase.is_over() && self.is_older_than(fired) => NotifiedAs::Over,
             LastStatus::Fired(fired) => {
                 let is_another = self.is_another_firing(history, fired);
-                if is_in_last(fired.done) && !is_another { Told::Firing } else { Told::Open }
+                if is_in_last(fired.done) && !is_another { NotifiedAs::Firing } else { NotifiedAs::MaybeFiring }
             }
-            LastStatus::Resolved(end) if self.is_ended_by(end) => Told::Over,
-            LastStatus::Resolved(end) if is_in_last(end.done) => Told::EarlierEnd,
-            LastStatus::Resolved(_) => Told::Nothing,
+            LastStatus::Resolved(end) if self.is_ended_by(end) => NotifiedAs::Over,
+            LastStatus::Resolved(end) if is_in_last(end.done) => NotifiedAs::EarlierEnd,
+            LastStatus::Resolved(_) => NotifiedAs::Nothing,
         }
     }
 
@@ -181,7 +181,7 @@ impl Fact {
             return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.sent);
         }
 
-        let end = Dated { period: self.period, at: self.accepted_at.max(self.ends_at) };
+        let end = Dated { period: self.firing_number, at: self.accepted_at.max(self.ends_at) };
         firings::precedes_notified(end, Dated { period: fired.period, at: fired.done })
     }
 }

@@ -19,7 +19,7 @@ use crate::base::durations::{ATTEMPT_LIMIT_MAX, FLOOR_SLACK, FLOOR_SLACK_STARVED
 
 /// The latest time for the next attempt of one notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Floor {
+pub struct SendDeadline {
     /// When an Alertmanager would send, plus any postponements. The deadline is a few seconds later.
     moment: Instant,
     /// The latest time to which peers' requests in flight can postpone `moment`.
@@ -30,12 +30,12 @@ pub struct Floor {
     is_starved: bool,
 }
 
-impl Floor {
+impl SendDeadline {
     /// Returns the deadline of a notification that an Alertmanager would send at `moment`. `timeout` is the
     /// integration's request timeout.
     #[must_use]
     pub fn new(moment: Instant, timeout: Duration) -> Self {
-        Floor { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
+        SendDeadline { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
     }
 
     /// Returns the time from which this node no longer waits for its turn among the nodes.
@@ -92,26 +92,30 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_back_off_moves_the_floor_without_end() {
+    async fn only_a_back_off_postpones_the_send_deadline_without_limit() {
         let start = crate::base::clock::Clock::system().monotonic();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut floor = Floor::new(at(15), Duration::ZERO);
-        assert_eq!(floor.at(), at(21));
+        let mut send_deadline = SendDeadline::new(at(15), Duration::ZERO);
+        assert_eq!(send_deadline.at(), at(21));
 
         for second in [10, 100, 200] {
-            floor.woke(at(second), false);
+            send_deadline.woke(at(second), false);
         }
-        assert_eq!(floor.at(), at(106), "one pause counts");
+        assert_eq!(send_deadline.at(), at(106), "one pause counts");
 
-        floor.in_flight(at(150));
-        assert_eq!(floor.at(), at(156));
-        floor.in_flight(at(9000));
-        assert_eq!(floor.at(), at(706), "ten minutes at most");
+        send_deadline.in_flight(at(150));
+        assert_eq!(send_deadline.at(), at(156));
+        send_deadline.in_flight(at(9000));
+        assert_eq!(send_deadline.at(), at(706), "ten minutes at most");
 
-        floor.not_before(at(9000));
-        assert_eq!(floor.at(), at(9006));
+        send_deadline.not_before(at(9000));
+        assert_eq!(send_deadline.at(), at(9006));
 
-        floor.woke(at(9002), true);
-        assert_eq!((floor.asks_at(), floor.at()), (None, at(9001)), "a starved process waits for one answer");
+        send_deadline.woke(at(9002), true);
+        assert_eq!(
+            (send_deadline.asks_at(), send_deadline.at()),
+            (None, at(9001)),
+            "a starved process waits for one answer"
+        );
     }
 }

@@ -59,9 +59,9 @@ impl Counters {
     }
 
     /// Counts each way in which an accepted notification was degraded.
-    pub fn count_faults(&self, faults: &Faults) {
+    pub fn count_degradations(&self, degradations: &Faults) {
         for (kind, counter) in &self.degraded {
-            if faults.has(*kind) {
+            if degradations.has(*kind) {
                 counter.inc();
             }
         }
@@ -69,8 +69,8 @@ impl Counters {
 
     /// Counts one notification that failed for `reason`.
     pub fn count_failure(&self, reason: FailureReason) {
-        let place = FailureReason::ALL.iter().position(|known| *known == reason);
-        if let Some(counter) = place.and_then(|place| self.failed.get(place)) {
+        let index = FailureReason::ALL.iter().position(|known| *known == reason);
+        if let Some(counter) = index.and_then(|index| self.failed.get(index)) {
             counter.inc();
         }
     }

@@ -18,7 +18,7 @@ use crate::base::{
 };
 
 /// The soft limit on concurrent attempts for one integration. A job that has been queued too long may exceed it.
-const RUNNING_PER_LANE: usize = 64;
+const RUNNING_PER_INTEGRATION: usize = 64;
 /// The maximum number of concurrent attempts of all integrations, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
 /// The number of slots beyond the total limit, for attempts whose send deadline has passed.
@@ -26,14 +26,14 @@ const RESERVE: usize = 64;
 
 /// Identifies one integration of one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Lane {
+pub struct IntegrationKey {
     pub receiver: Arc<str>,
     pub kind: &'static str,
     pub index: usize,
 }
 
 #[derive(Debug)]
-struct LaneState<J> {
+struct IntegrationState<J> {
     /// The waiting jobs, each with the time at which it was queued. Queue 0 has first attempts, and queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
@@ -48,19 +48,19 @@ struct LaneState<J> {
 
 /// Counts the running attempts, and queues the jobs that exceed the limits. `J` identifies a job to the caller.
 #[derive(Debug)]
-pub struct Lanes<J> {
-    states: HashMap<Lane, LaneState<J>>,
+pub struct AttemptLimiter<J> {
+    states: HashMap<IntegrationKey, IntegrationState<J>>,
     /// The integrations that have queued jobs, each once, in round-robin order.
-    rotation: VecDeque<Lane>,
+    rotation: VecDeque<IntegrationKey>,
     /// The queued jobs that have not been started yet.
     waiting: HashSet<J>,
     running: usize,
     running_max: usize,
 }
 
-impl<J> Default for LaneState<J> {
+impl<J> Default for IntegrationState<J> {
     fn default() -> Self {
-        LaneState {
+        IntegrationState {
             queues: Default::default(),
             running: 0,
             failing: HashMap::new(),
@@ -70,7 +70,7 @@ impl<J> Default for LaneState<J> {
     }
 }
 
-impl<J> LaneState<J> {
+impl<J> IntegrationState<J> {
     fn has_queue(&self) -> bool {
         self.queues.iter().any(|queue| !queue.is_empty())
     }
@@ -80,12 +80,12 @@ impl<J> LaneState<J> {
     }
 }
 
-impl<J: Clone + Eq + Hash> Lanes<J> {
+impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
     /// Creates a limiter that lets attempts use a third of `open_files_max`, because the web server may take half.
     #[must_use]
     pub fn new(open_files_max: Option<u64>) -> Self {
         let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
-        Lanes {
+        AttemptLimiter {
             states: HashMap::new(),
             rotation: VecDeque::new(),
             waiting: HashSet::new(),
@@ -107,20 +107,20 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     }
 
     /// Takes a slot for `job` and returns `true` if it may start at once. Otherwise queues it and returns `false`.
-    pub fn enter(&mut self, lane: &Lane, job: &J, now: Instant) -> bool {
+    pub fn enter(&mut self, integration_key: &IntegrationKey, job: &J, now: Instant) -> bool {
         let room = self.room();
-        let state = self.states.entry(lane.clone()).or_default();
+        let state = self.states.entry(integration_key.clone()).or_default();
         let queue = usize::from(state.failing.contains_key(job));
 
         let is_next = state.queues[..=queue].iter().all(VecDeque::is_empty);
-        if is_next && room[queue] && state.running < RUNNING_PER_LANE {
+        if is_next && room[queue] && state.running < RUNNING_PER_INTEGRATION {
             state.running += 1;
             self.running += 1;
             return true;
         }
 
         if !state.has_queue() {
-            self.rotation.push_back(lane.clone());
+            self.rotation.push_back(integration_key.clone());
         }
         state.queues[queue].push_back((job.clone(), now));
         self.waiting.insert(job.clone());
@@ -129,8 +129,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
 
     /// Takes a slot for a queued `job` ahead of its turn, from the reserve if need be. Returns `false` if the job is
     /// not queued or the reserve is used up. An integration without a running job always gets a slot.
-    pub fn force(&mut self, lane: &Lane, job: &J) -> bool {
-        let state = self.states.entry(lane.clone()).or_default();
+    pub fn force(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
+        let state = self.states.entry(integration_key.clone()).or_default();
         let has_room = self.running < self.running_max + RESERVE || state.running == 0;
         if !has_room || !self.waiting.remove(job) {
             return false;
@@ -142,25 +142,25 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     }
 
     /// Releases the slot of a job that has ended.
-    pub fn leave(&mut self, lane: &Lane) {
-        if let Some(state) = self.states.get_mut(lane) {
+    pub fn leave(&mut self, integration_key: &IntegrationKey) {
+        if let Some(state) = self.states.get_mut(integration_key) {
             state.running = state.running.saturating_sub(1);
             self.running = self.running.saturating_sub(1);
             if state.is_idle() {
-                self.states.remove(lane);
+                self.states.remove(integration_key);
             }
         }
     }
 
     /// Takes a slot for the next queued job that may start at `now`, and returns the job with its integration. `None`
     /// if no job may start.
-    pub fn start_next(&mut self, now: Instant) -> Option<(Lane, J)> {
+    pub fn start_next(&mut self, now: Instant) -> Option<(IntegrationKey, J)> {
         let room = self.room();
         for _ in 0..self.rotation.len() {
-            let lane = self.rotation.pop_front()?;
-            let Some(state) = self.states.get_mut(&lane) else { continue };
+            let integration_key = self.rotation.pop_front()?;
+            let Some(state) = self.states.get_mut(&integration_key) else { continue };
 
-            let has_slot = state.running < RUNNING_PER_LANE;
+            let has_slot = state.running < RUNNING_PER_INTEGRATION;
             let mut job = None;
             for (queue, has_room) in state.queues.iter_mut().zip(room) {
                 // Skip the jobs that `force` has started, since it leaves them in their queues.
@@ -171,28 +171,28 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
             }
 
             if state.has_queue() {
-                self.rotation.push_back(lane.clone());
+                self.rotation.push_back(integration_key.clone());
             }
             if let Some((job, _)) = job {
                 self.waiting.remove(&job);
                 state.running += 1;
                 self.running += 1;
-                return Some((lane, job));
+                return Some((integration_key, job));
             }
         }
         None
     }
 
     /// Records a retryable failure.
-    pub fn failed(&mut self, lane: &Lane, job: &J) {
-        self.states.entry(lane.clone()).or_default().failing.entry(job.clone()).or_insert(false);
+    pub fn failed(&mut self, integration_key: &IntegrationKey, job: &J) {
+        self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
     /// Returns the retry time of a failed `job` that is not urgent: `at` or later, and at least [`PROBE_GAP`] after the
     /// previous job of this kind. These jobs take turns to probe the receiver, so one that is down for days gets few
     /// requests however many jobs wait. The first success retries them all.
-    pub fn share_probe(&mut self, lane: &Lane, job: &J, at: Instant) -> Instant {
-        let state = self.states.entry(lane.clone()).or_default();
+    pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) -> Instant {
+        let state = self.states.entry(integration_key.clone()).or_default();
         let turn = match state.last_probe {
             Some(last) if !state.probing.is_empty() => at.max(last + PROBE_GAP),
             _ => at,
@@ -204,13 +204,13 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     }
 
     /// Removes `job` from the jobs that take turns to probe the receiver. Returns whether it was one of them.
-    pub fn stop_sharing(&mut self, lane: &Lane, job: &J) -> bool {
-        self.states.get_mut(lane).is_some_and(|state| state.probing.remove(job))
+    pub fn stop_sharing(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
+        self.states.get_mut(integration_key).is_some_and(|state| state.probing.remove(job))
     }
 
     /// Records the success of `job`. Returns the integration's failed jobs that should now be retried at once.
-    pub fn succeeded(&mut self, lane: &Lane, job: &J) -> Vec<J> {
-        let Some(state) = self.states.get_mut(lane).filter(|state| !state.failing.is_empty()) else {
+    pub fn succeeded(&mut self, integration_key: &IntegrationKey, job: &J) -> Vec<J> {
+        let Some(state) = self.states.get_mut(integration_key).filter(|state| !state.failing.is_empty()) else {
             return Vec::new();
         };
 
@@ -233,12 +233,12 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
     }
 
     /// Forgets the failure of a job that will not be retried.
-    pub fn forget(&mut self, lane: &Lane, job: &J) {
-        if let Some(state) = self.states.get_mut(lane) {
+    pub fn forget(&mut self, integration_key: &IntegrationKey, job: &J) {
+        if let Some(state) = self.states.get_mut(integration_key) {
             state.failing.remove(job);
             state.probing.remove(job);
             if state.is_idle() {
-                self.states.remove(lane);
+                self.states.remove(integration_key);
             }
         }
     }
@@ -268,8 +268,8 @@ impl<J: Clone + Eq + Hash> Lanes<J> {
 mod tests {
     use super::*;
 
-    fn lane(name: &str) -> Lane {
-        Lane { receiver: name.into(), kind: "webhook", index: 0 }
+    fn integration_key(name: &str) -> IntegrationKey {
+        IntegrationKey { receiver: name.into(), kind: "webhook", index: 0 }
     }
 
     fn now() -> Instant {
@@ -277,64 +277,64 @@ mod tests {
     }
 
     /// Submits `jobs` to the integration of the receiver `name`, and returns how many of them start at once.
-    fn enter(lanes: &mut Lanes<usize>, name: &str, jobs: std::ops::Range<usize>, at: Instant) -> usize {
-        jobs.filter(|job| lanes.enter(&lane(name), job, at)).count()
+    fn enter(limiter: &mut AttemptLimiter<usize>, name: &str, jobs: std::ops::Range<usize>, at: Instant) -> usize {
+        jobs.filter(|job| limiter.enter(&integration_key(name), job, at)).count()
     }
 
-    fn started(lanes: &mut Lanes<usize>, at: Instant) -> Vec<usize> {
-        std::iter::from_fn(|| lanes.start_next(at)).map(|(_, job)| job).collect()
-    }
-
-    #[test]
-    fn a_full_lane_stops_no_other_and_its_own_jobs_only_briefly() {
-        let mut lanes = Lanes::new(None);
-        let at = now();
-        assert_eq!((enter(&mut lanes, "a", 0..67, at), enter(&mut lanes, "b", 100..101, at)), (64, 1));
-
-        lanes.leave(&lane("a"));
-        assert_eq!(started(&mut lanes, at), [64]);
-        assert_eq!(started(&mut lanes, at + LANE_WAIT_MAX), [65, 66]);
+    fn started(limiter: &mut AttemptLimiter<usize>, at: Instant) -> Vec<usize> {
+        std::iter::from_fn(|| limiter.start_next(at)).map(|(_, job)| job).collect()
     }
 
     #[test]
-    fn at_the_limit_of_descriptors_lanes_take_turns_and_retries_wait() {
-        let mut lanes = Lanes::new(Some(12));
+    fn a_busy_integration_delays_no_other_and_its_own_jobs_only_briefly() {
+        let mut limiter = AttemptLimiter::new(None);
         let at = now();
-        lanes.failed(&lane("a"), &9);
-        assert_eq!(enter(&mut lanes, "a", 0..4, at), 4);
-        assert_eq!(enter(&mut lanes, "a", 9..12, at) + enter(&mut lanes, "b", 20..22, at), 0);
-        assert!(started(&mut lanes, at + LANE_WAIT_MAX).is_empty());
+        assert_eq!((enter(&mut limiter, "a", 0..67, at), enter(&mut limiter, "b", 100..101, at)), (64, 1));
+
+        limiter.leave(&integration_key("a"));
+        assert_eq!(started(&mut limiter, at), [64]);
+        assert_eq!(started(&mut limiter, at + LANE_WAIT_MAX), [65, 66]);
+    }
+
+    #[test]
+    fn at_the_limit_of_descriptors_integrations_take_turns_and_retries_wait() {
+        let mut limiter = AttemptLimiter::new(Some(12));
+        let at = now();
+        limiter.failed(&integration_key("a"), &9);
+        assert_eq!(enter(&mut limiter, "a", 0..4, at), 4);
+        assert_eq!(enter(&mut limiter, "a", 9..12, at) + enter(&mut limiter, "b", 20..22, at), 0);
+        assert!(started(&mut limiter, at + LANE_WAIT_MAX).is_empty());
 
         for _ in 0..4 {
-            lanes.leave(&lane("a"));
+            limiter.leave(&integration_key("a"));
         }
-        assert_eq!(started(&mut lanes, at), [10, 20, 11, 21]);
+        assert_eq!(started(&mut limiter, at), [10, 20, 11, 21]);
 
         for name in ["a", "b", "b"] {
-            lanes.leave(&lane(name));
+            limiter.leave(&integration_key(name));
         }
-        assert_eq!(started(&mut lanes, at), [9]);
+        assert_eq!(started(&mut limiter, at), [9]);
     }
 
     #[test]
-    fn the_floor_has_a_reserve_and_starts_a_job_once() {
-        let mut lanes = Lanes::new(Some(0));
+    fn forced_jobs_use_the_reserve_and_start_only_once() {
+        let mut limiter = AttemptLimiter::new(Some(0));
         let at = now();
-        assert_eq!(enter(&mut lanes, "a", 0..100, at), 0);
-        assert_eq!((0..100).filter(|job| lanes.force(&lane("a"), job)).count(), RESERVE);
+        assert_eq!(enter(&mut limiter, "a", 0..100, at), 0);
+        assert_eq!((0..100).filter(|job| limiter.force(&integration_key("a"), job)).count(), RESERVE);
 
-        lanes.leave(&lane("a"));
-        assert!(!lanes.force(&lane("a"), &0) && lanes.force(&lane("a"), &99));
+        limiter.leave(&integration_key("a"));
+        assert!(!limiter.force(&integration_key("a"), &0) && limiter.force(&integration_key("a"), &99));
     }
 
     #[test]
-    fn a_success_wakes_the_failed_jobs_once_and_an_unused_lane_is_forgotten() {
-        let mut lanes = Lanes::new(None);
-        let a = lane("a");
-        lanes.failed(&a, &1);
-        assert_eq!((lanes.succeeded(&a, &2), lanes.succeeded(&a, &3)), (vec![1], vec![]));
+    fn a_success_wakes_the_failed_jobs_once_and_an_idle_integration_is_forgotten() {
+        let mut limiter = AttemptLimiter::new(None);
+        let a = integration_key("a");
+        limiter.failed(&a, &1);
+        assert_eq!((limiter.succeeded(&a, &2), limiter.succeeded(&a, &3)), (vec![1], vec![]));
 
-        lanes.forget(&a, &1);
-        assert!(lanes.states.is_empty());
+        limiter.forget(&a, &1);
+        assert!(limiter.states.is_empty());
     }
 }

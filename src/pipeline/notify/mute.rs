@@ -61,7 +61,7 @@ impl Mute {
     }
 
     /// Returns a hash of the inhibiting alert and rule, of the time stage, or of the silences' ids.
-    fn mark(&self) -> u64 {
+    fn cause_hash(&self) -> u64 {
         match self {
             Mute::Inhibited { source, rule } => source.0.wrapping_add(*rule as u64),
             Mute::Interval(stage) => *stage as u64,
@@ -144,13 +144,13 @@ impl MuteStages<'_> {
 pub struct Suppressed {
     /// The number of muted alerts, indexed by [`Suppression`].
     counts: [u64; 4],
-    marks: u64,
+    causes_hash: u64,
 }
 
 impl Suppressed {
     pub fn add(&mut self, by: &Mute) {
         self.counts[by.stage() as usize] += 1;
-        self.marks = self.marks.rotate_left(5) ^ by.mark();
+        self.causes_hash = self.causes_hash.rotate_left(5) ^ by.cause_hash();
     }
 
     /// Whether `stage` has muted an alert.
@@ -161,8 +161,8 @@ impl Suppressed {
 
     /// Returns a hash of what muted each alert, which shows whether two flushes muted for the same causes.
     #[must_use]
-    pub fn marks(&self) -> u64 {
-        self.marks
+    pub fn causes_hash(&self) -> u64 {
+        self.causes_hash
     }
 
     /// Adds the muted alerts to `alertmanager_notifications_suppressed_total`. A series appears on its first use.

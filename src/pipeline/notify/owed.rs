@@ -10,12 +10,12 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::fact::{Fact, Muting};
+use super::fact::{AlertSnapshot, Muting};
 use crate::state::nflog::{AlertHash, LogEntry};
 
 /// The undelivered firings of one group at one integration, each with the deadline of its retries.
 #[derive(Debug, Default)]
-pub struct Owed {
+pub struct UndeliveredFirings {
     /// The firings, sorted by the hash of their alert.
     firings: Vec<Firing>,
     last_answer: FailureKind,
@@ -41,11 +41,11 @@ struct Firing {
     /// When the alert was last notified as firing, as the log had it at the flush, in nanoseconds since 1970. A later
     /// time in the log shows that some node has delivered this firing.
     logged: i64,
-    term: Arc<Term>,
+    retry_state: Arc<RetryState>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Term {
+enum RetryState {
     /// The firing is retried until this instant.
     RetriedUntil(Instant),
     /// Like `RetriedUntil`, but the alert was silenced or inhibited when it was last evaluated.
@@ -61,9 +61,9 @@ fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
 
 impl Firing {
     fn retried_until(&self) -> Option<Instant> {
-        match *self.term {
-            Term::RetriedUntil(until) | Term::Suspended(until) => Some(until),
-            Term::LostFrom(_) => None,
+        match *self.retry_state {
+            RetryState::RetriedUntil(until) | RetryState::Suspended(until) => Some(until),
+            RetryState::LostFrom(_) => None,
         }
     }
 
@@ -72,15 +72,19 @@ impl Firing {
     }
 }
 
-impl Owed {
+impl UndeliveredFirings {
     /// Adds `alerts`, which a flush has found due as firing, to be retried until `until`. Drops the firings that
     /// `entry` shows as delivered. Returns whether any of `alerts` is new to the list.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
         let before = self.firings.len();
 
-        let term = Arc::new(Term::RetriedUntil(until));
-        self.firings.extend(alerts.map(|alert| Firing { alert, logged: logged(entry, alert), term: term.clone() }));
+        let retry_state = Arc::new(RetryState::RetriedUntil(until));
+        self.firings.extend(alerts.map(|alert| Firing {
+            alert,
+            logged: logged(entry, alert),
+            retry_state: retry_state.clone(),
+        }));
 
         // An alert that was in the list already keeps the later of its deadlines.
         self.firings.sort_unstable_by_key(|firing| (firing.alert, std::cmp::Reverse(firing.retried_until())));
@@ -98,37 +102,37 @@ impl Owed {
     /// Returns when the retries of `alert` end; `None` if it is not in the list, was delivered, or was given up.
     #[must_use]
     pub fn deadline(&self, alert: AlertHash, entry: Option<&LogEntry>) -> Option<Instant> {
-        let firing = &self.firings[self.place(alert)?];
+        let firing = &self.firings[self.index_of(alert)?];
         if firing.is_undelivered(entry) { firing.retried_until() } else { None }
     }
 
-    fn place(&self, alert: AlertHash) -> Option<usize> {
+    fn index_of(&self, alert: AlertHash) -> Option<usize> {
         self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()
     }
 
     /// Suspends the retries of `alert`, because it is silenced or inhibited.
     pub fn suspend(&mut self, alert: AlertHash) {
-        if let Some(place) = self.place(alert)
-            && let Term::RetriedUntil(until) = *self.firings[place].term
+        if let Some(index) = self.index_of(alert)
+            && let RetryState::RetriedUntil(until) = *self.firings[index].retry_state
         {
-            self.firings[place].term = Arc::new(Term::Suspended(until));
+            self.firings[index].retry_state = Arc::new(RetryState::Suspended(until));
         }
     }
 
     /// Suspends the firings that are silenced or inhibited in `snapshots`, and resumes those whose mute has ended. A
     /// firing that ended while it was suspended is dropped instead. Returns whether any was dropped.
-    pub fn follow_mutes(&mut self, facts: &[Fact]) -> bool {
+    pub fn follow_mutes(&mut self, snapshots: &[AlertSnapshot]) -> bool {
         let mut over = Vec::new();
-        for fact in facts {
-            if !matches!(fact.muting, Muting::None | Muting::Interval) {
-                self.suspend(fact.hash);
-            } else if let Some(place) = self.place(fact.hash)
-                && let Term::Suspended(until) = *self.firings[place].term
+        for snapshot in snapshots {
+            if !matches!(snapshot.muting, Muting::None | Muting::Interval) {
+                self.suspend(snapshot.hash);
+            } else if let Some(index) = self.index_of(snapshot.hash)
+                && let RetryState::Suspended(until) = *self.firings[index].retry_state
             {
-                if fact.phase.is_over() {
-                    over.push(fact.hash);
+                if snapshot.phase.is_over() {
+                    over.push(snapshot.hash);
                 } else {
-                    self.firings[place].term = Arc::new(Term::RetriedUntil(until));
+                    self.firings[index].retry_state = Arc::new(RetryState::RetriedUntil(until));
                 }
             }
         }
@@ -160,14 +164,14 @@ impl Owed {
             FailureKind::Refusal { peers_try_until } => (sent, peers_try_until),
             FailureKind::None | FailureKind::Error => (&[][..], began),
         };
-        let given_up = Arc::new(Term::LostFrom(lost_from));
+        let given_up = Arc::new(RetryState::LostFrom(lost_from));
 
         let mut has_ended = false;
         for firing in &mut self.firings {
             let Some(until) = firing.retried_until() else { continue };
             // The deadline applies even to a firing that was muted meanwhile, and so was not in the request.
             if until <= began || refused.binary_search(&firing.alert).is_ok() {
-                firing.term = given_up.clone();
+                firing.retry_state = given_up.clone();
                 has_ended = true;
             }
         }
@@ -183,7 +187,8 @@ impl Owed {
     /// Removes the firings that this node has given up and that the peers have had time to try. Returns the alerts
     /// among them that no node has delivered, sorted.
     pub fn take_given_up(&mut self, entry: Option<&LogEntry>, now: Instant) -> Vec<AlertHash> {
-        let failed = self.firings.extract_if(.., |firing| matches!(*firing.term, Term::LostFrom(at) if at <= now));
+        let failed =
+            self.firings.extract_if(.., |firing| matches!(*firing.retry_state, RetryState::LostFrom(at) if at <= now));
         failed.filter(|firing| firing.is_undelivered(entry)).map(|firing| firing.alert).collect()
     }
 }

@@ -28,24 +28,24 @@ const SPREAD: f64 = 0.5;
 const STEPS_AFTER_OUTAGE: u32 = 6;
 
 /// The minimum number of latencies from which a timeout is estimated.
-const ANSWERS_MIN: usize = 3;
-const ANSWERS_KEPT: usize = 32;
+const LATENCIES_MIN: usize = 3;
+const LATENCIES_KEPT: usize = 32;
 
 /// The latencies of the last successful requests of one integration on this node.
 #[derive(Debug, Default)]
-pub struct Pace(VecDeque<Duration>);
+pub struct LatencyWindow(VecDeque<Duration>);
 
-impl Pace {
-    pub fn add(&mut self, took: Duration) {
-        self.0.truncate(ANSWERS_KEPT - 1);
-        self.0.push_front(took);
+impl LatencyWindow {
+    pub fn add(&mut self, latency: Duration) {
+        self.0.truncate(LATENCIES_KEPT - 1);
+        self.0.push_front(latency);
     }
 
     /// Returns how long a request can be expected to take at most, which is four times the longest recent latency.
     /// `None` if there are too few samples.
     #[must_use]
-    pub fn plausible(&self) -> Option<Duration> {
-        if self.0.len() < ANSWERS_MIN {
+    pub fn timeout_estimate(&self) -> Option<Duration> {
+        if self.0.len() < LATENCIES_MIN {
             return None;
         }
         Some(self.estimate())
@@ -64,29 +64,29 @@ pub struct BackOff {
     /// The longest wait between attempts, if one node retries alone.
     pub longest: Duration,
     /// The number of independently retrying Alertmanagers whose combined rate of attempts is matched. At least 1.
-    pub senders: u32,
+    pub nodes: u32,
 }
 
 impl BackOff {
     /// Returns the wait after failure number `failures`, counted from 1. `random` is uniform in [0, 1).
     fn after(self, failures: u32, random: f64) -> Duration {
         let steps = i32::try_from(failures.saturating_sub(1).min(64)).unwrap_or(64);
-        let factor = 1.0 + GROWTH / f64::from(self.senders);
+        let factor = 1.0 + GROWTH / f64::from(self.nodes);
         let plain = (FIRST_BACK_OFF.as_secs_f64() * factor.powi(steps)).min(BACK_OFF_MAX.as_secs_f64());
 
         let spread = Duration::from_secs_f64(plain * (1.0 - SPREAD + 2.0 * SPREAD * random));
 
         // The longest wait has jitter too, or all groups that have reached it would retry in step. The jitter only
         // shortens the wait, so several nodes get less of it, and make no more requests than as many Alertmanagers.
-        let jitter = SPREAD / f64::from(self.senders).powi(2) * (1.0 - random);
-        spread.min((self.longest / self.senders).mul_f64(1.0 - jitter))
+        let jitter = SPREAD / f64::from(self.nodes).powi(2) * (1.0 - random);
+        spread.min((self.longest / self.nodes).mul_f64(1.0 - jitter))
     }
 }
 
 /// Whether more frequent retries after `error` do no harm. They do harm if the request may have arrived, since each
 /// retry could be a duplicate, and if the receiver is rate-limiting.
 #[must_use]
-pub fn allows_haste(error: &NotifyError) -> bool {
+pub fn allows_fast_retry(error: &NotifyError) -> bool {
     error.progress != Progress::Ambiguous && error.reason != FailureReason::RateLimited
 }
 
@@ -104,7 +104,7 @@ pub struct Failures {
     /// The number of failures on all nodes that determines the backoff.
     steps: u32,
     /// The number of the peers' failures that `steps` already accounts for.
-    elsewhere: u32,
+    peer_failures: u32,
     /// The timeout of the next attempt.
     pub attempt_limit: Duration,
     /// When the next attempt is made; `None` before the first failure.
@@ -114,22 +114,23 @@ pub struct Failures {
 
 impl Default for Failures {
     fn default() -> Self {
-        Failures { count: 0, steps: 0, elsewhere: 0, attempt_limit: ATTEMPT_LIMIT, retry_at: None, last_text: None }
+        Failures { count: 0, steps: 0, peer_failures: 0, attempt_limit: ATTEMPT_LIMIT, retry_at: None, last_text: None }
     }
 }
 
 impl Failures {
     /// Records an attempt that failed at `now` and may be retried, and sets `retry_at`. The backoff counts from the
     /// failure, however long the attempt took. It also grows with `peer_failures`, the peers' total of failed attempts.
-    pub fn add(&mut self, error: &NotifyError, now: Instant, elsewhere: u32, back_off: BackOff, random: f64) {
+    pub fn add(&mut self, error: &NotifyError, now: Instant, peer_failures: u32, back_off: BackOff, random: f64) {
         self.count = self.count.saturating_add(1);
-        self.steps = self.steps.saturating_add(1).saturating_add(elsewhere.saturating_sub(self.elsewhere));
-        self.elsewhere = self.elsewhere.max(elsewhere);
+        self.steps = self.steps.saturating_add(1).saturating_add(peer_failures.saturating_sub(self.peer_failures));
+        self.peer_failures = self.peer_failures.max(peer_failures);
 
         let wait = back_off.after(self.steps, random);
-        let believed = if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
-        let asked_for = error.retry_after.unwrap_or_default().min(believed);
-        self.retry_at = Some(now + wait.max(asked_for));
+        let retry_after_max =
+            if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
+        let retry_after = error.retry_after.unwrap_or_default().min(retry_after_max);
+        self.retry_at = Some(now + wait.max(retry_after));
 
         if self.last_text.as_deref() != Some(error.message.as_str()) {
             self.last_text = Some(error.message.clone());
@@ -146,7 +147,7 @@ impl Failures {
     pub fn reset(&mut self) {
         self.count = 0;
         self.steps = 0;
-        self.elsewhere = 0;
+        self.peer_failures = 0;
     }
 
     /// Shortens later backoffs because the receiver has recovered. The failures of an outage say nothing about the next
@@ -155,7 +156,7 @@ impl Failures {
         self.steps = self.steps.min(STEPS_AFTER_OUTAGE);
         // Ignore the peers' failures from now on. Each peer retries its whole backlog at once too, which would bring
         // the long waits back.
-        self.elsewhere = u32::MAX;
+        self.peer_failures = u32::MAX;
     }
 
     /// Returns the number of this node's failed attempts since the last success or reload.
@@ -246,7 +247,7 @@ mod tests {
     }
 
     fn alone(longest: Duration) -> BackOff {
-        BackOff { longest, senders: 1 }
+        BackOff { longest, nodes: 1 }
     }
 
     fn back_off(failures: u32, random: f64) -> Duration {
@@ -273,11 +274,11 @@ mod tests {
     }
 
     #[test]
-    fn haste_is_only_for_failures_that_cost_no_copy_and_ask_for_no_patience() {
-        assert!(allows_haste(&error("503", None)));
-        assert!(allows_haste(&NotifyError { progress: Progress::NotSent, ..error("no connection", None) }));
-        assert!(!allows_haste(&cut_off(ATTEMPT_LIMIT)));
-        assert!(!allows_haste(&NotifyError { reason: FailureReason::RateLimited, ..error("429", None) }));
+    fn no_fast_retry_after_an_ambiguous_or_rate_limited_failure() {
+        assert!(allows_fast_retry(&error("503", None)));
+        assert!(allows_fast_retry(&NotifyError { progress: Progress::NotSent, ..error("no connection", None) }));
+        assert!(!allows_fast_retry(&cut_off(ATTEMPT_LIMIT)));
+        assert!(!allows_fast_retry(&NotifyError { reason: FailureReason::RateLimited, ..error("429", None) }));
     }
 
     #[test]
@@ -308,10 +309,10 @@ mod tests {
     #[test]
     fn attempts_of_other_nodes_count_and_no_wait_is_longer_than_a_part_of_the_group_interval() {
         let failed_at = now();
-        let wait = |elsewhere, interval| {
+        let wait = |peer_failures, interval| {
             let mut failures = Failures::default();
             let back_off = alone(longest_wait(Duration::from_secs(interval)));
-            failures.add(&error("x", None), failed_at, elsewhere, back_off, 0.5);
+            failures.add(&error("x", None), failed_at, peer_failures, back_off, 0.5);
             failures.retry_at.map(|at| (at - failed_at).as_millis())
         };
 

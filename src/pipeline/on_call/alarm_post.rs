@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// How long an alert that Carillon raises itself keeps firing after each post.
-pub(super) const ALARM_LIFE: TimeDelta = TimeDelta::minutes(5);
+pub(super) const ALARM_LIFETIME: TimeDelta = TimeDelta::minutes(5);
 /// The interval at which such an alert is posted again while it fires.
 pub(super) const ALARM_REFRESH: TimeDelta = TimeDelta::minutes(1);
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use chrono::TimeDelta;
 
 use super::{
-    alarm_post::{ALARM_LIFE, ALARM_REFRESH, post},
+    alarm_post::{ALARM_LIFETIME, ALARM_REFRESH, post},
     routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT},
 };
 use crate::{
@@ -70,12 +70,12 @@ pub(super) struct Heartbeat {
     labels: Labels,
     /// The expected alerts in the store that map to `labels`. There are several if they differ only in labels that
     /// `ExpectedAlertMissing` overwrites, such as `severity`.
-    pub sources: Vec<Sighting>,
+    pub sources: Vec<SourceAlert>,
     pub alarm: Option<Alert>,
 }
 
 /// An expected alert's entry in the store, with a copy of the alert taken at the time of the sweep.
-pub(super) struct Sighting {
+pub(super) struct SourceAlert {
     pub entry: Arc<Entry>,
     pub alert: Alert,
 }
@@ -101,7 +101,7 @@ impl Heartbeat {
 
             let alert = entry.alert();
             if alert.name() != MISSING_ALERT {
-                heartbeat.sources.push(Sighting { entry, alert });
+                heartbeat.sources.push(SourceAlert { entry, alert });
             } else if alert.resolved_at(now) || is_raised_by_sweep(&alert) {
                 // An alarm in its grace period may have expired only because no sweep could refresh it.
                 let is_in_doubt = !alert.explicit && entry.is_in_grace(now);
@@ -133,8 +133,8 @@ impl Heartbeat {
             return Some(AlarmPost::Resolve(post(now.max(alarm.starts_at))));
         }
 
-        let is_due = end(alarm) - now <= ALARM_LIFE - ALARM_REFRESH;
-        is_due.then(|| AlarmPost::Refresh(post(now + ALARM_LIFE)))
+        let is_due = end(alarm) - now <= ALARM_LIFETIME - ALARM_REFRESH;
+        is_due.then(|| AlarmPost::Refresh(post(now + ALARM_LIFETIME)))
     }
 
     fn raise(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
@@ -151,7 +151,8 @@ impl Heartbeat {
 
         // With a start before the end of the previous alarm, the post would be taken for a late post of that alarm.
         let starts_at = end(&source.alert).max(resolved.map_or(Time::MIN_UTC, end)).min(now);
-        let post = post(&self.labels, &source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFE);
+        let post =
+            post(&self.labels, &source.annotations(), &source.alert.generator_url, starts_at, now + ALARM_LIFETIME);
         Some(AlarmPost::Raise(post))
     }
 
@@ -159,7 +160,7 @@ impl Heartbeat {
         self.alarm.as_ref().filter(|alarm| !alarm.resolved_at(now))
     }
 
-    fn latest(&self) -> Option<&Sighting> {
+    fn latest(&self) -> Option<&SourceAlert> {
         self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
     }
 
@@ -174,7 +175,7 @@ impl Heartbeat {
     fn shown(&self, now: Time) -> Option<ExpectedAlert> {
         let state = match (self.firing_alarm(now), self.latest()) {
             (Some(alarm), _) if !self.is_back(alarm, now) => ExpectedState::Missing { since: alarm.starts_at },
-            (_, Some(Sighting { alert, entry })) if !entry.may_fire(now) => {
+            (_, Some(SourceAlert { alert, entry })) if !entry.may_fire(now) => {
                 ExpectedState::Missing { since: end(alert) }
             }
             (_, source) => ExpectedState::Received { at: source?.last_post() },
@@ -185,7 +186,7 @@ impl Heartbeat {
     }
 }
 
-impl Sighting {
+impl SourceAlert {
     /// Whether the alert will keep firing for longer than the longest grace period, [`GRACE_MAX`].
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX

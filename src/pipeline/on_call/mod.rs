@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use self::{
     expected::{AlarmPost, Heartbeat},
-    undelivered::{Watch, WatchParts},
+    undelivered::{UndeliveredWatcher, WatchParts},
 };
 use crate::{
     alert::{Change, Entry, FingerprintMap, Labels, own::is_undelivered_alarm},
@@ -97,7 +97,7 @@ impl Sweeper {
     pub async fn run(self: Arc<Self>) {
         let SweeperParts { clock, intake, peer, external_url, .. } = &self.parts;
         let watch_parts = WatchParts { clock, started_at: self.parts.started_at, intake, peer, external_url };
-        let mut watch = Watch::default();
+        let mut watch = UndeliveredWatcher::default();
         loop {
             if let Some(settling) = peer.settling() {
                 settling.await;
@@ -111,7 +111,7 @@ impl Sweeper {
 
             let next = clock.coarse(clock.monotonic() + INTERVAL);
             if self.parts.is_shadow {
-                intake.dispatcher.take_missed();
+                intake.dispatcher.take_failed_first_attempts();
             } else {
                 watch.sweep_until(next, &watch_parts).await;
             }
@@ -121,7 +121,7 @@ impl Sweeper {
 
     /// Whether garbage collection has to keep this resolved alert for a later sweep.
     #[must_use]
-    pub fn holds(&self, entry: &Entry) -> bool {
+    pub fn still_needs(&self, entry: &Entry) -> bool {
         if is_undelivered_alarm(entry.labels()) {
             return !entry.resolved_at(self.parts.clock.now() - delta(ALARM_KEPT));
         }
@@ -200,10 +200,10 @@ impl Sweeper {
         drop(state);
 
         if !unwatched.is_empty() {
-            intake.keeper.remove_unless(&unwatched, |entry| !entry.lock().has_expired(now));
+            intake.persister.remove_unless(&unwatched, |entry| !entry.lock().has_expired(now));
         }
         if !unsaved.is_empty() {
-            intake.keeper.persist_changes(&unsaved);
+            intake.persister.persist_changes(&unsaved);
         }
         if !posts.is_empty() {
             // `accept` itself counts and logs any post that it refuses.

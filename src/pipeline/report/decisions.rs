@@ -28,7 +28,7 @@ use crate::{
         parts::DispatcherParts,
         routing::plan::{IntegrationInfo, RouteInfo},
         stages::mute::Evaluation,
-        views::last_writer,
+        views::last_sending_node,
     },
     state::{
         alert_store::Alerts,
@@ -43,7 +43,7 @@ const FAILURES_LISTED: u32 = 10;
 
 /// The tolerance for clock differences: a peer's notification that is dated up to this long before a flush still
 /// belongs to that flush.
-const CLOCK_NOISE: TimeDelta = TimeDelta::seconds(1);
+const CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 
 /// The tolerance within which alerts' times in a log entry count as belonging to the same notification.
 const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
@@ -79,12 +79,12 @@ impl DecisionWriter {
         tick: Time,
         not_due: impl Iterator<Item = (&'a Arc<IntegrationInfo>, Option<&'a LogEntry>)>,
     ) {
-        let Evaluation { now, ref facts, .. } = *found;
-        if !self.decisions.is_on() || facts.is_empty() {
+        let Evaluation { now, ref snapshots, .. } = *found;
+        if !self.decisions.is_on() || snapshots.is_empty() {
             return;
         }
 
-        let is_muted = facts.iter().all(|fact| fact.is_muted());
+        let is_muted = snapshots.iter().all(|snapshot| snapshot.is_muted());
         let mut not_due = not_due.peekable();
         if !is_muted && not_due.peek().is_none() {
             return;
@@ -104,9 +104,9 @@ impl DecisionWriter {
         }
 
         for (integration, entry) in not_due {
-            let place = place_of(&route, integration);
-            let mut run = mem::take(state.run(place));
-            self.witness(group, state, integration, entry, &mut run);
+            let index = index_of(&route, integration);
+            let mut run = mem::take(state.run(index));
+            self.record_peer_notification(group, state, integration, entry, &mut run);
             self.decisions.note(&mut run, signature, now, || {
                 let mut decision = decision(Outcome::NotDue, Why::NothingNew, group, &route, Some(integration));
                 let repeat_interval = delta(route.route.repeat_interval);
@@ -114,7 +114,7 @@ impl DecisionWriter {
                 decision.tick = Some(tick);
                 self.with_alerts(decision, state, now, &[], &|_, _| None)
             });
-            *state.run(place) = run;
+            *state.run(index) = run;
         }
     }
 
@@ -126,7 +126,7 @@ impl DecisionWriter {
         lost: &[crate::alert::Alert],
     ) {
         let route = state.route.clone();
-        self.decisions.record(state.run(place_of(&route, integration)), || {
+        self.decisions.record(state.run(index_of(&route, integration)), || {
             let mut decision = decision(Outcome::NotDue, Why::NeverDelivered, group, &route, Some(integration));
             decision.totals.resolved = lost.len().try_into().unwrap_or(u32::MAX);
             decision.alerts.extend(lost.iter().take(ALERTS_MAX).map(|alert| Alert {
@@ -159,14 +159,14 @@ impl DecisionWriter {
         let signature = repeatable(record, &decision, sent);
 
         let Target { group, route, integration, .. } = &record.attempt.target;
-        let place = place_of(route, integration);
+        let index = index_of(route, integration);
         let mut state = group.lock();
         let is_failure = decision.outcome == Outcome::Failed;
         let signature = signature.map(|signature| if is_failure { with_starts(signature, &state) } else { signature });
 
-        let mut run = mem::take(state.run(place));
+        let mut run = mem::take(state.run(index));
         let mut entry = None;
-        let mut is_witnessed = false;
+        let mut has_recorded_peer = false;
         match &record.outcome {
             attempt::Outcome::Notified { entry: logged, .. } => {
                 // Mark this notification as recorded, so that no later flush records it again.
@@ -174,7 +174,8 @@ impl DecisionWriter {
                 entry = Some(&**logged);
             }
             attempt::Outcome::NotDue(not_due) => {
-                is_witnessed = self.witness(group, &state, integration, not_due.entry.as_deref(), &mut run);
+                has_recorded_peer =
+                    self.record_peer_notification(group, &state, integration, not_due.entry.as_deref(), &mut run);
             }
             _ => {}
         }
@@ -196,7 +197,7 @@ impl DecisionWriter {
             }
         };
 
-        if !is_witnessed {
+        if !has_recorded_peer {
             let causes = request.map_or(&[][..], |request| &request.causes);
             let make = || with_cut(self.with_alerts(decision, &state, moment.now, causes, &sent_as), &record.outcome);
             match signature {
@@ -204,12 +205,12 @@ impl DecisionWriter {
                 None => self.decisions.record(&mut run, make),
             }
         }
-        *state.run(place) = run;
+        *state.run(index) = run;
     }
 
     /// Records the last notification of the log `entry` in the decision log, if a peer sent it and it is not recorded
     /// yet. Returns whether it was recorded now. The notification thus stays known when that peer is gone.
-    fn witness(
+    fn record_peer_notification(
         &self,
         group: &Group,
         state: &GroupState,
@@ -224,7 +225,7 @@ impl DecisionWriter {
 
         let sent_as = |hash, _| {
             let history = entry.history(hash)?;
-            let is_last = |done: Time| entry.notified_at - done < ONE_NOTIFICATION;
+            let is_last = |answered_at: Time| entry.notified_at - answered_at < ONE_NOTIFICATION;
             if history.fired.is_some_and(|fired| is_last(fired.done)) {
                 Some(Status::Firing)
             } else if integration.send_resolved && history.resolved.is_some_and(|resolved| is_last(resolved.done)) {
@@ -346,10 +347,10 @@ impl DecisionWriter {
 
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
         let members = in_listed_order(state, causes, sent_as);
-        let absence = self.alerts.absence();
+        let post_gaps = self.alerts.absence();
         for member in members {
             let entry = &member.entry;
-            let is_resolved = member.fact(&absence, now).phase.is_resolved();
+            let is_resolved = member.snapshot(&post_gaps, now).phase.is_resolved();
             let alert = entry.lock();
             let starts_at = shown_start(&alert);
             // An end is recorded only once it is certain, because that of an alert from disk may be stale.
@@ -395,15 +396,15 @@ impl DecisionWriter {
     /// Returns the name of the peer that sent the last notification in `entry`. Returns `None` if this node sent it, or
     /// if it is from before `tick`.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
-        let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_NOISE)?;
+        let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_TOLERANCE)?;
 
-        let writer = last_writer(entry);
+        let node_hash = last_sending_node(entry);
         let own = self.decisions.node().map(Writer::named);
-        if own == Some(writer) {
+        if own == Some(node_hash) {
             return None;
         }
 
-        let name = self.peer.members().known.into_iter().find(|name| Writer::named(name) == writer);
+        let name = self.peer.members().known.into_iter().find(|name| Writer::named(name) == node_hash);
         Some(name.unwrap_or_else(|| "another node".into()))
     }
 }
@@ -470,15 +471,15 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
         attempt::Outcome::Failed(failure) => {
             (Some(failure.error.message.clone()), Some(failure.error.reason.as_str().into()))
         }
-        attempt::Outcome::Notified { faults, cut, .. } => {
-            (faults.clone(), cut.is_shortened.then(|| Attempt::SHORTENED.into()))
+        attempt::Outcome::Notified { degradations, cut, .. } => {
+            (degradations.clone(), cut.is_shortened.then(|| Attempt::SHORTENED.into()))
         }
         _ => (None, None),
     };
 
     Attempt {
         number: record.follow_up.earlier_failures.saturating_add(1),
-        sent: request.sent,
+        sent: request.requested_at,
         took: moment.since(request.began),
         error,
         kind,
@@ -513,19 +514,20 @@ fn with_starts(signature: Signature, state: &GroupState) -> Signature {
 /// Returns a hash of everything that a flush's entry in the decision log shows. Consecutive flushes with the same hash
 /// are only counted.
 fn signature_of(found: &Evaluation) -> Signature {
-    let mut signature = Signature::new().with(found.suppressed.marks());
+    let mut signature = Signature::new().with(found.suppressed.causes_hash());
     for name in &found.muted_by {
         signature = signature.with_text(name);
     }
 
-    found.facts.iter().fold(signature, |signature, fact| {
-        let flags = fact.period << 2 | u64::from(fact.phase.is_resolved()) << 1 | u64::from(fact.is_muted());
-        signature.with(fact.hash.0.wrapping_add(flags))
+    found.snapshots.iter().fold(signature, |signature, snapshot| {
+        let flags =
+            snapshot.firing_number << 2 | u64::from(snapshot.phase.is_resolved()) << 1 | u64::from(snapshot.is_muted());
+        signature.with(snapshot.hash.0.wrapping_add(flags))
     })
 }
 
 /// Returns the index of `integration` among the integrations of the route's receiver.
-fn place_of(route: &RouteInfo, integration: &Arc<IntegrationInfo>) -> Option<usize> {
+fn index_of(route: &RouteInfo, integration: &Arc<IntegrationInfo>) -> Option<usize> {
     route.integrations.iter().position(|other| Arc::ptr_eq(other, integration))
 }
 
@@ -538,7 +540,7 @@ fn decision(
 ) -> Box<Decision> {
     let slot = |integration: &Arc<IntegrationInfo>| Slot {
         kind: integration.kind().clone(),
-        index: u32::try_from(integration.lane.index).unwrap_or(u32::MAX),
+        index: u32::try_from(integration.integration_key.index).unwrap_or(u32::MAX),
     };
 
     let mut decision = Box::new(Decision::new(outcome, why, route.receiver.name.clone(), named(group, route)));

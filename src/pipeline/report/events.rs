@@ -105,7 +105,7 @@ impl EventWriter {
             repeat_interval: route.route.repeat_interval,
             reason: reason(content.notification.reason),
             flush: state.flushes,
-            integration: (integration.lane.kind, integration.lane.index),
+            integration: (integration.integration_key.kind, integration.integration_key.index),
         })))
     }
 }

@@ -37,7 +37,7 @@ macro_rules! log {
 }
 
 pub(super) fn flush(group: &Group, found: &Evaluation) {
-    tracing::debug!(component = "dispatcher", aggrGroup = &*group.key, numAlerts = found.facts.len(), "flushing");
+    tracing::debug!(component = "dispatcher", aggrGroup = &*group.key, numAlerts = found.snapshots.len(), "flushing");
 }
 
 impl LogWriter {
@@ -83,7 +83,9 @@ impl LogWriter {
     }
 
     pub fn forced(&self, target: &Target) {
-        let Some(count) = self.forced.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
+        let Some(count) = self.forced.lock().add(&target.integration.integration_key, self.clock.monotonic()) else {
+            return;
+        };
         log!(
             warn,
             target,
@@ -93,10 +95,12 @@ impl LogWriter {
     }
 
     pub fn never_delivered(&self, group: &Group, integration: &IntegrationInfo, first: &Alert, alerts: usize) {
-        let Some(groups) = self.undelivered.lock().add(&integration.lane, self.clock.monotonic()) else { return };
+        let Some(groups) = self.undelivered.lock().add(&integration.integration_key, self.clock.monotonic()) else {
+            return;
+        };
         tracing::error!(
             component = "dispatcher",
-            receiver = &*integration.lane.receiver,
+            receiver = &*integration.integration_key.receiver,
             integration = integration.name(),
             aggrGroup = &*group.key,
             alertname = first.name(),
@@ -107,7 +111,10 @@ impl LogWriter {
     }
 
     fn failure(&self, target: &Target, failure: &Failure, attempts: u32) {
-        let Some(failures) = self.failures.lock().add(&target.integration.lane, self.clock.monotonic()) else { return };
+        let Some(failures) = self.failures.lock().add(&target.integration.integration_key, self.clock.monotonic())
+        else {
+            return;
+        };
 
         let error = &failure.error;
         let reason = error.reason.as_str();
@@ -120,7 +127,9 @@ impl LogWriter {
     }
 
     fn recovery(&self, target: &Target) {
-        let Some(outage) = self.failures.lock().end(&target.integration.lane, self.clock.monotonic()) else { return };
+        let Some(outage) = self.failures.lock().end(&target.integration.integration_key, self.clock.monotonic()) else {
+            return;
+        };
         tracing::info!(
             component = "dispatcher",
             receiver = &*target.key.receiver,

@@ -119,7 +119,7 @@ impl Reporter {
         counters.latency.observe(took.as_secs_f64());
         match &response {
             Response::Accepted(_) => {
-                counters.count_faults(&content.notification.faults);
+                counters.count_degradations(&content.notification.faults);
                 if let Some(event) = event {
                     self.events.record(event);
                 }
@@ -151,8 +151,9 @@ impl Reporter {
         let metrics = &self.metrics;
         let now = self.clock.now();
 
-        let configured =
-            epoch.integrations().map(|one| (metrics.integration_labels(one.lane.kind, &one.lane.receiver), 0));
+        let configured = epoch
+            .integrations()
+            .map(|one| (metrics.integration_labels(one.integration_key.kind, &one.integration_key.receiver), 0));
         let mut ages: BTreeMap<Vec<&str>, i64> = configured.collect();
         for (key, status) in failing {
             if let Some(age) = ages.get_mut(&metrics.integration_labels(&key.integration, &key.receiver)) {

@@ -24,7 +24,7 @@ pub(super) fn flush(tracer: &Tracer, group: &Group, found: &Evaluation) -> Span 
     let span = tracer.root("dispatch.AggregationGroup.flush", found.now);
     if span.is_recording() {
         span.set("alerting.aggregation_group.key", &*group.key);
-        span.set("alerting.alerts.count", found.facts.len());
+        span.set("alerting.alerts.count", found.snapshots.len());
     }
     span
 }
@@ -36,11 +36,11 @@ pub(super) fn attempt(tracer: &Tracer, attempt: &Attempt) -> Span {
 
     let span = tracer.child_of(attempt.trace.as_ref(), "notify.RetryStage.Exec");
     if span.is_recording() {
-        let lane = &attempt.target.integration.lane;
-        span.set("alerting.group.name", &*lane.receiver);
+        let integration_key = &attempt.target.integration.integration_key;
+        span.set("alerting.group.name", &*integration_key.receiver);
         span.set("alerting.group.key", &*attempt.target.key.group_key);
-        span.set("alerting.integration.name", lane.kind);
-        span.set("alerting.integration.index", lane.index);
+        span.set("alerting.integration.name", integration_key.kind);
+        span.set("alerting.integration.index", integration_key.index);
         span.set("alerting.notify.failures.count", attempt.failures as usize);
     }
     span
@@ -62,8 +62,8 @@ pub(super) fn attempt_ended(span: &Span, record: &Record<'_>) {
 pub(super) fn request(tracer: &Tracer, target: &Target, content: &Content) -> Span {
     let span = tracer.call("notify.Integration.Notify");
     if span.is_recording() {
-        span.set("alerting.notify.receiver.name", &*target.integration.lane.receiver);
-        span.set("alerting.notify.integration.name", target.integration.lane.kind);
+        span.set("alerting.notify.receiver.name", &*target.integration.integration_key.receiver);
+        span.set("alerting.notify.integration.name", target.integration.integration_key.kind);
         span.set("alerting.notify.reason", content.notification.reason.as_str());
         span.set("alerting.alerts.count", content.notification.alerts.len());
     }

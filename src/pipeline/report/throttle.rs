@@ -5,12 +5,12 @@ use std::{collections::HashMap, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::pipeline::notify::lanes::Lane;
+use crate::pipeline::notify::lanes::IntegrationKey;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
-pub(super) struct Throttle(HashMap<Lane, Streak>);
+pub(super) struct Throttle(HashMap<IntegrationKey, Streak>);
 
 struct Streak {
     since: Instant,
@@ -21,9 +21,9 @@ struct Streak {
 
 impl Throttle {
     /// Counts a failure. Returns the number of failures to report if a line should be logged now, and otherwise `None`.
-    pub fn add(&mut self, lane: &Lane, now: Instant) -> Option<u64> {
-        let Some(streak) = self.0.get_mut(lane) else {
-            self.0.insert(lane.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
+    pub fn add(&mut self, integration_key: &IntegrationKey, now: Instant) -> Option<u64> {
+        let Some(streak) = self.0.get_mut(integration_key) else {
+            self.0.insert(integration_key.clone(), Streak { since: now, logged_at: now, unlogged: 0 });
             return Some(1);
         };
 
@@ -41,17 +41,17 @@ impl Throttle {
     ///
     /// A recovery counts only when the last line is a minute old. Otherwise a receiver that refuses some messages would
     /// cause a line for each one that it accepts.
-    pub fn end(&mut self, lane: &Lane, now: Instant) -> Option<Duration> {
+    pub fn end(&mut self, integration_key: &IntegrationKey, now: Instant) -> Option<Duration> {
         if self.0.is_empty() {
             return None;
         }
 
-        let Streak { since, logged_at, .. } = *self.0.get(lane)?;
+        let Streak { since, logged_at, .. } = *self.0.get(integration_key)?;
         if now < logged_at + INTERVAL {
             return None;
         }
 
-        self.0.remove(lane);
+        self.0.remove(integration_key);
         Some(now.saturating_duration_since(since))
     }
 
@@ -66,16 +66,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_dead_receiver_is_one_line_a_minute() {
-        let lane = Lane { receiver: "team".into(), kind: "webhook", index: 0 };
+    fn a_receiver_that_keeps_failing_is_logged_once_a_minute() {
+        let integration_key = IntegrationKey { receiver: "team".into(), kind: "webhook", index: 0 };
         let start = crate::base::clock::Clock::system().monotonic();
         let mut throttle = Throttle::default();
-        let lines: Vec<u64> = (0..150).filter_map(|s| throttle.add(&lane, start + Duration::from_secs(s))).collect();
+        let lines: Vec<u64> =
+            (0..150).filter_map(|s| throttle.add(&integration_key, start + Duration::from_secs(s))).collect();
         assert_eq!(lines, [1, 60, 60]);
 
         let at = |seconds| start + Duration::from_secs(seconds);
-        assert_eq!(throttle.end(&lane, at(150)), None, "the last line is young");
-        assert_eq!(throttle.end(&lane, at(200)), Some(Duration::from_secs(200)));
-        assert_eq!(throttle.add(&lane, at(201)), Some(1));
+        assert_eq!(throttle.end(&integration_key, at(150)), None, "the last line is young");
+        assert_eq!(throttle.end(&integration_key, at(200)), Some(Duration::from_secs(200)));
+        assert_eq!(throttle.add(&integration_key, at(201)), Some(1));
     }
 }

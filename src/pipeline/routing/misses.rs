@@ -21,7 +21,7 @@ const TRIALS_MAX: usize = 64;
 
 /// The reasons why an alert does not reach one route of `receiver`.
 #[derive(Debug)]
-pub struct Miss {
+pub struct Mismatch {
     pub receiver: Arc<str>,
     /// The matcher that one label of the alert would have to satisfy, with any value that it accepts. `None` if the
     /// alert matches the route already.
@@ -49,7 +49,7 @@ impl Router {
     /// Explains for up to `limit` receivers why an alert with `labels` does not reach them. Each receiver gets its
     /// closest mismatch, and the closest of all comes first.
     #[must_use]
-    pub fn misses(&self, labels: &Labels, limit: usize) -> Vec<Miss> {
+    pub fn mismatches(&self, labels: &Labels, limit: usize) -> Vec<Mismatch> {
         let mut candidates = Vec::new();
         collect(self.root(), labels, &mut Vec::new(), &mut candidates);
         candidates.sort_by_key(|candidate| distance(candidate.needs, labels));
@@ -60,7 +60,7 @@ impl Router {
         }
 
         let reached = self.walk(labels).into_iter().filter_map(|index| self.route(index));
-        let mut settled: HashSet<Arc<str>> = reached.map(|route| Arc::clone(&route.receiver)).collect();
+        let mut covered: HashSet<Arc<str>> = reached.map(|route| Arc::clone(&route.receiver)).collect();
         let mut single = Vec::new();
         let mut double = Vec::new();
         let mut trials = 0;
@@ -68,28 +68,28 @@ impl Router {
             if single.len() == limit || trials == TRIALS_MAX {
                 break;
             }
-            if self.route(candidate.index).is_none_or(|route| settled.contains(&route.receiver)) {
+            if self.route(candidate.index).is_none_or(|route| covered.contains(&route.receiver)) {
                 continue;
             }
 
             trials += 1;
-            let Some(miss) = self.try_out(candidate, labels) else { continue };
-            if miss.needs.is_some() && !miss.taken_by.is_empty() {
-                double.push(miss);
+            let Some(mismatch) = self.try_out(candidate, labels) else { continue };
+            if mismatch.needs.is_some() && !mismatch.taken_by.is_empty() {
+                double.push(mismatch);
             } else {
-                settled.insert(Arc::clone(&miss.receiver));
-                single.push(miss);
+                covered.insert(Arc::clone(&mismatch.receiver));
+                single.push(mismatch);
             }
         }
 
         // A mismatch with two causes is reported only if its receiver has no simpler one.
-        double.retain(|miss| settled.insert(Arc::clone(&miss.receiver)));
+        double.retain(|mismatch| covered.insert(Arc::clone(&mismatch.receiver)));
         single.into_iter().chain(double).take(limit).collect()
     }
 
     /// Simulates the changes that would take the alert to `candidate`, and returns them. Returns `None` if the alert
     /// would still not end there, because a child route may take it.
-    fn try_out(&self, candidate: &NearRoute<'_>, labels: &Labels) -> Option<Miss> {
+    fn try_out(&self, candidate: &NearRoute<'_>, labels: &Labels) -> Option<Mismatch> {
         let path = path_to(self.root(), candidate.index);
         let mut trial = Trial { labels, needs: candidate.needs, path, taken_by: Vec::new() };
 
@@ -99,7 +99,7 @@ impl Router {
             return None;
         }
 
-        Some(Miss {
+        Some(Mismatch {
             receiver: Arc::clone(&self.route(candidate.index)?.receiver),
             needs: candidate.needs.cloned(),
             taken_by: trial.taken_by.into_iter().filter_map(|index| self.route(index).cloned()).collect(),
@@ -279,10 +279,10 @@ mod tests {
     fn mended(values: [&str; 3], needs: Option<&Matcher>) -> Vec<Labels> {
         let Some(needs) = needs else { return vec![alert(values)] };
 
-        let place = ["a", "b", "c"].iter().position(|name| *name == needs.name()).unwrap();
+        let index = ["a", "b", "c"].iter().position(|name| *name == needs.name()).unwrap();
         let with = |value| {
             let mut values = values;
-            values[place] = value;
+            values[index] = value;
             alert(values)
         };
         VALUES.into_iter().filter(|value| needs.matches_value(value)).map(with).collect()
@@ -292,22 +292,22 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn doing_what_a_miss_says_reaches_its_receiver(
+        fn fixing_a_mismatch_makes_the_alert_reach_its_receiver(
             tree in trees(),
             values in prop::array::uniform3(select(&VALUES[..])),
         ) {
             let labels = alert(values);
             let reached = receivers(&tree, &labels);
 
-            for miss in Router::new(&tree).misses(&labels, usize::MAX) {
-                let is_named = |route: &Arc<Route>| miss.taken_by.iter().any(|named| Arc::ptr_eq(named, route));
+            for mismatch in Router::new(&tree).mismatches(&labels, usize::MAX) {
+                let is_named = |route: &Arc<Route>| mismatch.taken_by.iter().any(|named| Arc::ptr_eq(named, route));
                 let edited = with_continue(&tree, &is_named);
-                let alerts = mended(values, miss.needs.as_ref());
+                let alerts = mended(values, mismatch.needs.as_ref());
 
-                prop_assert!(!reached.contains(&miss.receiver) && !alerts.is_empty(), "{:?}", miss);
-                prop_assert!(miss.taken_by.iter().all(|route| !route.continue_), "{:?}", miss);
+                prop_assert!(!reached.contains(&mismatch.receiver) && !alerts.is_empty(), "{:?}", mismatch);
+                prop_assert!(mismatch.taken_by.iter().all(|route| !route.continue_), "{:?}", mismatch);
                 for alert in &alerts {
-                    prop_assert!(receivers(&edited, alert).contains(&miss.receiver), "{:?} for {:?}", miss, alert);
+                    prop_assert!(receivers(&edited, alert).contains(&mismatch.receiver), "{:?} for {:?}", mismatch, alert);
                 }
             }
         }
@@ -322,11 +322,11 @@ mod tests {
             let mut expected: HashSet<_> = receivers(&with_continue(&tree, &|_| true), &labels).into_iter().collect();
             expected.retain(|receiver| !reached.contains(receiver));
 
-            let mut misses = Router::new(&tree).misses(&labels, usize::MAX);
-            misses.retain(|miss| miss.needs.is_none());
+            let mut mismatches = Router::new(&tree).mismatches(&labels, usize::MAX);
+            mismatches.retain(|mismatch| mismatch.needs.is_none());
 
-            prop_assert!(misses.iter().flat_map(|miss| &miss.taken_by).all(|route| route.matchers.matches(&labels)));
-            prop_assert_eq!(misses.into_iter().map(|miss| miss.receiver).collect::<HashSet<_>>(), expected);
+            prop_assert!(mismatches.iter().flat_map(|mismatch| &mismatch.taken_by).all(|route| route.matchers.matches(&labels)));
+            prop_assert_eq!(mismatches.into_iter().map(|mismatch| mismatch.receiver).collect::<HashSet<_>>(), expected);
         }
     }
 
@@ -335,7 +335,7 @@ mod tests {
         let teams = (0..2000).map(|n| route(&format!("team=t{n}"), &format!("r{n}"), false, Vec::new()));
         let router = Router::new(&route("", "root", false, teams.collect()));
 
-        let misses = router.misses(&Labels::from_pairs([("team", "T1900")]), 3);
-        assert_eq!(misses.iter().map(|miss| &*miss.receiver).collect::<Vec<_>>(), ["r1900", "r0", "r1"]);
+        let mismatches = router.mismatches(&Labels::from_pairs([("team", "T1900")]), 3);
+        assert_eq!(mismatches.iter().map(|mismatch| &*mismatch.receiver).collect::<Vec<_>>(), ["r1900", "r0", "r1"]);
     }
 }

@@ -19,7 +19,9 @@ use crate::{
     config::model::{Config, Receiver, Route},
     pipeline::{
         inhibit::Inhibitor,
-        notify::{Integration, Notifier, integration::Counters, lanes::Lane, mute::Intervals, retry::Pace},
+        notify::{
+            Integration, Notifier, integration::Counters, lanes::IntegrationKey, mute::Intervals, retry::LatencyWindow,
+        },
     },
     state::nflog::LogKey,
     template::Templates,
@@ -99,9 +101,9 @@ pub(crate) struct IntegrationInfo {
     /// The configured `timeout` of a request; zero if the integration has none.
     pub timeout: Duration,
     pub settings_hash: u64,
-    pub pace: Mutex<Pace>,
+    pub latencies: Mutex<LatencyWindow>,
     pub counters: Arc<Counters>,
-    pub lane: Lane,
+    pub integration_key: IntegrationKey,
     kind: Arc<str>,
 }
 
@@ -112,11 +114,12 @@ impl Epoch {
     }
 
     /// Moves the recent latencies of each unchanged integration over from `old`, the configuration before the reload.
-    pub fn inherit_paces(&self, old: &Epoch) {
-        let mut old: HashMap<_, _> = old.integrations().map(|one| ((&one.lane, one.settings_hash), one)).collect();
+    pub fn inherit_latencies(&self, old: &Epoch) {
+        let mut old: HashMap<_, _> =
+            old.integrations().map(|one| ((&one.integration_key, one.settings_hash), one)).collect();
         for new in self.integrations() {
-            if let Some(old) = old.remove(&(&new.lane, new.settings_hash)) {
-                *new.pace.lock() = std::mem::take(&mut *old.pace.lock());
+            if let Some(old) = old.remove(&(&new.integration_key, new.settings_hash)) {
+                *new.latencies.lock() = std::mem::take(&mut *old.latencies.lock());
             }
         }
     }
@@ -172,11 +175,11 @@ impl Epoch {
     pub fn successor(&self, old: &RouteInfo) -> Option<&Arc<RouteInfo>> {
         let namesakes = self.by_route_name.get(&name_of(&old.route))?;
         namesakes.iter().filter_map(|index| self.routes.get(*index)).find(|new| {
-            let goes_by_place = new.shares_name || old.shares_name;
+            let goes_by_id = new.shares_name || old.shares_name;
             let new = &new.route;
             let old = &old.route;
 
-            let is_same_route = !goes_by_place || new.id == old.id;
+            let is_same_route = !goes_by_id || new.id == old.id;
             is_same_route && new.group_by_all == old.group_by_all && new.group_by == old.group_by
         })
     }
@@ -229,14 +232,14 @@ impl IntegrationInfo {
         let Integration { kind, index, .. } = *integration;
         IntegrationInfo {
             counters,
-            lane: Lane { receiver: receiver.name.clone(), kind, index },
+            integration_key: IntegrationKey { receiver: receiver.name.clone(), kind, index },
             kind: Arc::from(kind),
             notifier: integration.notifier.clone(),
             send_resolved: integration.send_resolved,
             is_watched: watches.has(&receiver.name, kind),
             timeout: integration.timeout.unwrap_or_default(),
             settings_hash: integration.settings_hash,
-            pace: Mutex::default(),
+            latencies: Mutex::default(),
         }
     }
 
@@ -244,9 +247,9 @@ impl IntegrationInfo {
     pub fn log_key(&self, group_key: &Arc<str>) -> LogKey {
         LogKey {
             group_key: group_key.clone(),
-            receiver: self.lane.receiver.clone(),
+            receiver: self.integration_key.receiver.clone(),
             integration: self.kind.clone(),
-            index: u32::try_from(self.lane.index).unwrap_or(u32::MAX),
+            index: u32::try_from(self.integration_key.index).unwrap_or(u32::MAX),
         }
     }
 
@@ -257,6 +260,6 @@ impl IntegrationInfo {
 
     /// Returns the integration's name within its receiver as log lines show it, such as `webhook[0]`.
     pub fn name(&self) -> String {
-        format!("{}[{}]", self.lane.kind, self.lane.index)
+        format!("{}[{}]", self.integration_key.kind, self.integration_key.index)
     }
 }

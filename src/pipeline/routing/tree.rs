@@ -56,7 +56,7 @@ pub(super) trait Walker {
 struct ChildrenByValue {
     label: Box<str>,
     /// For each value of `label`, the indices of the children that accept it, ascending.
-    places: HashMap<Box<str>, Vec<usize>>,
+    positions: HashMap<Box<str>, Vec<usize>>,
     /// The indices of the children that require no fixed values of `label`, and so are always tried, ascending.
     rest: Vec<usize>,
 }
@@ -68,7 +68,7 @@ pub struct Router {
     routes: Vec<Arc<Route>>,
     /// The fallback routes: those whose matchers name `NotificationUndelivered`, and their descendants.
     fallbacks: HashSet<RouteIndex>,
-    known: Mutex<PathCache>,
+    cache: Mutex<PathCache>,
 }
 
 /// The routes that an alert matches, and their receivers.
@@ -84,7 +84,7 @@ pub struct Paths {
 struct PathCache {
     by_alert: FingerprintMap<Arc<Paths>>,
     /// Each distinct result, keyed by its routes, so that alerts with the same routes share one allocation.
-    answers: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
+    by_routes: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
 }
 
 impl Router {
@@ -94,7 +94,7 @@ impl Router {
         let root = Node::new(root, &mut routes);
         let mut fallbacks = HashSet::new();
         root.find_fallbacks(false, &mut fallbacks);
-        Router { root, routes, fallbacks, known: Mutex::default() }
+        Router { root, routes, fallbacks, cache: Mutex::default() }
     }
 
     pub(super) fn fallbacks(&self) -> &HashSet<RouteIndex> {
@@ -120,20 +120,20 @@ impl Router {
         // Regular expressions may be slow, so the tree is not walked under the lock.
         let routes: Box<[RouteIndex]> = self.walk(labels).into();
 
-        let mut known = self.lock();
-        let paths = known.answers.get(&routes).cloned().unwrap_or_else(|| {
+        let mut cache = self.lock();
+        let paths = cache.by_routes.get(&routes).cloned().unwrap_or_else(|| {
             let paths = Arc::new(self.paths(routes.clone()));
-            known.answers.insert(routes, paths.clone());
+            cache.by_routes.insert(routes, paths.clone());
             paths
         });
-        known.by_alert.insert(fingerprint, paths.clone());
+        cache.by_alert.insert(fingerprint, paths.clone());
         paths
     }
 
     /// Loads the cached routes of `alerts` into the CPU cache, for calls of [`Self::paths_of`] that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
-        let known = self.lock();
-        black_box(alerts.filter(|alert| known.by_alert.contains_key(alert)).count());
+        let cache = self.lock();
+        black_box(alerts.filter(|alert| cache.by_alert.contains_key(alert)).count());
     }
 
     fn paths(&self, routes: Box<[RouteIndex]>) -> Paths {
@@ -189,12 +189,12 @@ impl Router {
 
     /// Drops these alerts from the cache.
     pub fn forget(&self, fingerprints: &[Fingerprint]) {
-        let mut known = self.lock();
+        let mut cache = self.lock();
         for fingerprint in fingerprints {
-            known.by_alert.remove(fingerprint);
+            cache.by_alert.remove(fingerprint);
         }
-        if known.by_alert.is_empty() {
-            *known = PathCache::default();
+        if cache.by_alert.is_empty() {
+            *cache = PathCache::default();
         }
     }
 
@@ -204,7 +204,7 @@ impl Router {
     }
 
     fn lock(&self) -> MutexGuard<'_, PathCache> {
-        self.known.lock()
+        self.cache.lock()
     }
 }
 
@@ -236,8 +236,8 @@ impl Node {
         }
 
         let before = found.len();
-        let places = self.by_value.as_ref().and_then(|index| Some(index.candidates(walker.value_of(&index.label)?)));
-        match places {
+        let positions = self.by_value.as_ref().and_then(|index| Some(index.candidates(walker.value_of(&index.label)?)));
+        match positions {
             None => {
                 for child in &self.children {
                     if child.walk(walker, found) && !child.continue_ && walker.stops_at(self, child) {
@@ -245,8 +245,8 @@ impl Node {
                     }
                 }
             }
-            Some(places) => {
-                for child in places.filter_map(|place| self.children.get(place)) {
+            Some(positions) => {
+                for child in positions.filter_map(|position| self.children.get(position)) {
                     if child.walk(walker, found) && !child.continue_ && walker.stops_at(self, child) {
                         break;
                     }
@@ -297,28 +297,28 @@ impl ChildrenByValue {
             return None;
         }
 
-        let mut index = ChildrenByValue { label: label.into(), places: HashMap::new(), rest: Vec::new() };
-        for (place, child) in children.iter().enumerate() {
-            index.add(place, child);
+        let mut index = ChildrenByValue { label: label.into(), positions: HashMap::new(), rest: Vec::new() };
+        for (position, child) in children.iter().enumerate() {
+            index.add(position, child);
         }
         Some(index)
     }
 
-    fn add(&mut self, place: usize, child: &Node) {
+    fn add(&mut self, position: usize, child: &Node) {
         let values = child.matchers.iter().filter(|m| *m.name() == *self.label).find_map(Matcher::literals);
         let Some(values) = values else {
-            self.rest.push(place);
+            self.rest.push(position);
             return;
         };
 
         for value in values.iter() {
-            self.places.entry(value.into()).or_default().push(place);
+            self.positions.entry(value.into()).or_default().push(position);
         }
     }
 
     /// Returns the indices of the children that may match an alert whose label has `value`, ascending.
     fn candidates<'s>(&'s self, value: &str) -> impl Iterator<Item = usize> + use<'s> {
-        let named: &[usize] = self.places.get(value).map_or(&[], Vec::as_slice);
+        let named: &[usize] = self.positions.get(value).map_or(&[], Vec::as_slice);
 
         let mut named = named.iter().copied().peekable();
         let mut rest = self.rest.iter().copied().peekable();
@@ -369,8 +369,8 @@ mod tests {
     struct Sketch(&'static str, bool, Vec<Sketch>);
 
     fn build(name: &str, Sketch(matchers, continue_, children): &Sketch) -> Arc<Route> {
-        let child = |(place, sketch): (usize, &Sketch)| {
-            let name = if name.is_empty() { place.to_string() } else { format!("{name}.{place}") };
+        let child = |(position, sketch): (usize, &Sketch)| {
+            let name = if name.is_empty() { position.to_string() } else { format!("{name}.{position}") };
             build(&name, sketch)
         };
         Arc::new(Route {
@@ -425,13 +425,13 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_the_last_alert_forgets_all_answers() {
+    fn forgetting_the_last_alert_empties_the_cache() {
         let router = Router::new(&build("", &leaf("")));
         let labels: Labels = [("a", "1")].into_iter().collect();
         router.paths_of(labels.fingerprint(), &labels);
 
         router.forget(&[labels.fingerprint()]);
-        assert!(router.lock().by_alert.is_empty() && router.lock().answers.is_empty());
+        assert!(router.lock().by_alert.is_empty() && router.lock().by_routes.is_empty());
     }
 
     #[test]
@@ -448,7 +448,7 @@ mod tests {
     proptest! {
         /// A walk finds the same routes with and without the index of children.
         #[test]
-        fn the_index_changes_no_answer(
+        fn the_index_of_children_does_not_change_the_routes_found(
             children in proptest::collection::vec((0usize..MATCHERS.len(), any::<bool>()), 0..30),
             a in proptest::option::of(prop_oneof!["1", "2", "3", "x1", ""]),
             b in proptest::option::of("1|2"),

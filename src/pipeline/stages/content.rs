@@ -16,7 +16,7 @@ use crate::{
         grouping::{group::GroupState, target::Target},
         notify::{
             HandedOver, Notification, Reason, ReceiverData,
-            due::{Dedup, Fact, Standing, Terms, Told},
+            due::{AlertSnapshot, Dedup, DedupSettings, DedupStatus, NotifiedAs},
         },
         parts::DispatcherParts,
         routing::plan::{IntegrationInfo, RouteInfo},
@@ -42,16 +42,16 @@ pub(crate) struct Content {
     /// `send_resolved` is off.
     pub log_only: bool,
     /// Whether all alerts that cause the message were posted only to other nodes.
-    pub is_takeover: bool,
+    pub posted_elsewhere: bool,
     /// Whether the message lists a firing alert that the receiver already has, and that was loaded from disk and not
     /// posted since.
-    pub has_stored: bool,
+    pub has_only_on_disk: bool,
     /// Whether the message lists an alert as firing that has ended, because its firing is still undelivered.
     pub has_past_firing: bool,
     /// Whether the message lacks something that the last flush found due, because that has been muted since.
     pub has_suspended: bool,
     /// The log entry with which the alerts were compared.
-    pub seen: Option<Arc<LogEntry>>,
+    pub prior_entry: Option<Arc<LogEntry>>,
     /// Until when resolved alerts are left out, because a request that its node abandoned may still arrive and undo
     /// their resolution. `None` if they do not have to wait.
     pub ends_wait_until: Option<Instant>,
@@ -72,8 +72,8 @@ pub(crate) struct Composer {
 }
 
 /// Returns the settings of `route` and `integration` that the dedup stage depends on.
-pub(crate) fn terms(route: &RouteInfo, integration: &IntegrationInfo) -> Terms {
-    Terms {
+pub(crate) fn dedup_settings(route: &RouteInfo, integration: &IntegrationInfo) -> DedupSettings {
+    DedupSettings {
         send_resolved: integration.send_resolved,
         group_interval: route.route.group_interval,
         repeat_interval: route.route.repeat_interval,
@@ -96,18 +96,19 @@ impl Composer {
         state: &GroupState,
         found: &Evaluation,
         dedup: &Dedup<'_>,
-        terms: Terms,
+        settings: DedupSettings,
     ) -> (Option<Reason>, Option<SilenceId>) {
         let silence = RefCell::new(None);
-        let lifted = |place: usize, since: Time| {
-            let labels = state.members.iter().nth(place).map(|member| member.entry.labels());
-            let ended = labels.and_then(|labels| self.silences.lifted(labels, since, terms.group_interval, found.now));
+        let lifted = |index: usize, since: Time| {
+            let labels = state.members.iter().nth(index).map(|member| member.entry.labels());
+            let ended =
+                labels.and_then(|labels| self.silences.lifted(labels, since, settings.group_interval, found.now));
             silence.replace(ended);
             silence.borrow().is_some()
         };
         let lifted: Option<&dyn Fn(usize, Time) -> bool> = self.silences.may_be_lifted(found.now).then_some(&lifted);
 
-        let reason = dedup.reason(&found.facts, terms, state.flush(), lifted);
+        let reason = dedup.reason(&found.snapshots, settings, state.flush(), lifted);
         (reason, silence.take())
     }
 
@@ -118,13 +119,13 @@ impl Composer {
         target: &Target,
         state: &GroupState,
         found: &Evaluation,
-        seen: Option<Arc<LogEntry>>,
+        prior_entry: Option<Arc<LogEntry>>,
         ends_wait_until: Option<Instant>,
     ) -> Content {
         let pending = state.pending(&target.key);
-        let terms = terms(&state.route, &target.integration);
-        let dedup = Dedup::new(seen.as_deref(), pending.map(|pending| &pending.owed), found.now);
-        let (due, silence_ended) = self.reason(state, found, &dedup, terms);
+        let settings = dedup_settings(&state.route, &target.integration);
+        let dedup = Dedup::new(prior_entry.as_deref(), pending.map(|pending| &pending.undelivered), found.now);
+        let (due, silence_ended) = self.reason(state, found, &dedup, settings);
 
         let is_shortened = pending.is_some_and(|pending| pending.is_shortened);
         let omits_ends = ends_wait_until.is_some() || is_shortened;
@@ -137,15 +138,15 @@ impl Composer {
             reason,
             silence_ended,
             causes: Vec::new(),
-            notification: self.notification(target, reason, seen.as_deref(), found.now),
+            notification: self.notification(target, reason, prior_entry.as_deref(), found.now),
             log_only: false,
-            has_stored: false,
+            has_only_on_disk: false,
             has_past_firing: false,
             has_suspended: false,
-            is_takeover: reason.is_some(),
+            posted_elsewhere: reason.is_some(),
             ends_wait_until: if due.is_some() { ends_wait_until } else { None },
             held_until: held_until(found, &dedup),
-            seen: seen.clone(),
+            prior_entry: prior_entry.clone(),
             ends: Vec::new(),
             firing: Vec::new(),
             due: state.flush().tick,
@@ -154,9 +155,9 @@ impl Composer {
         if reason.is_some() {
             content.notification.has_tried_forms = pending.is_some_and(|pending| pending.has_tried_forms);
             content.notification.is_new_incident =
-                reason == Some(Reason::NewAlertsAdded) && !dedup.last_still_fires(&found.facts);
-            content.fill(state, found, &dedup, omits_ends, is_shortened && content.is_page());
-            content.finish(&state.route, terms);
+                reason == Some(Reason::NewAlertsAdded) && !dedup.last_still_fires(&found.snapshots);
+            content.fill(state, found, &dedup, omits_ends, is_shortened && content.has_new_firing());
+            content.finish(&state.route, settings);
         }
         content
     }
@@ -165,17 +166,17 @@ impl Composer {
         &self,
         target: &Target,
         reason: Option<Reason>,
-        seen: Option<&LogEntry>,
+        prior_entry: Option<&LogEntry>,
         now: Time,
     ) -> Notification {
         let receiver_data = match reason {
             None | Some(Reason::FirstNotification) => ReceiverData::new(),
-            Some(_) => seen.map(|entry| entry.receiver_data.clone()).unwrap_or_default(),
+            Some(_) => prior_entry.map(|entry| entry.receiver_data.clone()).unwrap_or_default(),
         };
 
         Notification {
             group_key: target.group.key.clone(),
-            receiver: target.integration.lane.receiver.clone(),
+            receiver: target.integration.integration_key.receiver.clone(),
             group_labels: target.group.labels.clone(),
             route_labels: Labels::default(),
             alerts: Vec::new(),
@@ -186,8 +187,8 @@ impl Composer {
             now,
             external_url: self.external_url.clone(),
             receiver_data,
-            log_count: seen.map_or(0, |entry| entry.log_count),
-            logged_at: seen.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
+            log_count: prior_entry.map_or(0, |entry| entry.log_count),
+            logged_at: prior_entry.filter(|entry| entry.log_count > 0).map(|entry| entry.notified_at),
             form: Default::default(),
             has_tried_forms: false,
             is_new_incident: false,
@@ -209,46 +210,46 @@ impl Content {
         found: &Evaluation,
         dedup: &Dedup<'_>,
         omits_ends: bool,
-        omits_stored: bool,
+        omits_only_on_disk: bool,
     ) {
-        self.notification.alerts.reserve(found.facts.len());
-        self.notification.known.reserve(found.facts.len());
+        self.notification.alerts.reserve(found.snapshots.len());
+        self.notification.known.reserve(found.snapshots.len());
 
         // Alerts that are known only from disk, and undelivered firings that have ended, come last. A limit such as
         // `max_alerts` then truncates them before any alert that surely fires.
         let mut last = Vec::new();
-        for (member, fact) in state.members.iter().zip(&found.facts) {
-            let (standing, fact @ Fact { hash, phase, .. }) = dedup.standing(fact);
-            tracing::trace!(at = %found.now, reason = ?self.reason, labels = ?member.entry.labels(), ?standing, ?fact, "due");
+        for (member, snapshot) in state.members.iter().zip(&found.snapshots) {
+            let (dedup_status, snapshot @ AlertSnapshot { hash, phase, .. }) = dedup.dedup_status(snapshot);
+            tracing::trace!(at = %found.now, reason = ?self.reason, labels = ?member.entry.labels(), standing = ?dedup_status, fact = ?snapshot, "due");
 
-            let is_known = member.is_stored && standing != Standing::NewFiring;
+            let is_known = member.only_on_disk && dedup_status != DedupStatus::NewFiring;
             // The status is fixed here: the alert must not turn resolved while the message is rendered and sent.
-            let ends_at = if standing.is_firing() && !(is_known && omits_stored) {
-                self.has_stored |= is_known;
+            let ends_at = if dedup_status.is_firing() && !(is_known && omits_only_on_disk) {
+                self.has_only_on_disk |= is_known;
                 self.has_past_firing |= phase.is_over();
-                self.firing.push((hash, fact.period));
+                self.firing.push((hash, snapshot.firing_number));
                 None
-            } else if standing.is_end() && !omits_ends {
-                self.ends.push(fact.end());
-                Some(fact.ends_at.min(found.now))
+            } else if dedup_status.is_end() && !omits_ends {
+                self.ends.push(snapshot.end());
+                Some(snapshot.ends_at.min(found.now))
             } else {
                 continue;
             };
 
-            let is_cause = self.is_caused_by(standing);
-            if is_cause && found.facts.len() > ALERTS_MAX && self.causes.len() < ALERTS_MAX {
+            let is_cause = self.is_caused_by(dedup_status);
+            if is_cause && found.snapshots.len() > ALERTS_MAX && self.causes.len() < ALERTS_MAX {
                 self.causes.push(hash);
             }
             if is_cause && member.entry.source() != Source::Peer {
-                self.is_takeover = false;
+                self.posted_elsewhere = false;
             }
 
-            let was_in_last = match standing {
-                Standing::QuietFiring => dedup.told(&fact) == Told::Firing,
-                _ => standing == Standing::Firing,
+            let was_in_last = match dedup_status {
+                DedupStatus::QuietFiring => dedup.notified_as(&snapshot) == NotifiedAs::Firing,
+                _ => dedup_status == DedupStatus::Firing,
             };
             let alert = Alert { ends_at, explicit: ends_at.is_some() && phase == Phase::Ended, ..member.entry.alert() };
-            if member.is_stored || (ends_at.is_none() && phase.is_over()) {
+            if member.only_on_disk || (ends_at.is_none() && phase.is_over()) {
                 last.push((!is_cause, was_in_last, alert));
             } else {
                 self.notification.alerts.push(alert);
@@ -266,22 +267,22 @@ impl Content {
     }
 
     /// Whether an alert with `dedup_status` is among the causes of this message, given the message's reason.
-    fn is_caused_by(&self, standing: Standing) -> bool {
+    fn is_caused_by(&self, dedup_status: DedupStatus) -> bool {
         match self.reason {
-            Some(Reason::FirstNotification | Reason::NewAlertsAdded) => standing == Standing::NewFiring,
-            Some(Reason::RepeatIntervalElapsed) => standing == Standing::Firing,
-            _ => standing.is_end(),
+            Some(Reason::FirstNotification | Reason::NewAlertsAdded) => dedup_status == DedupStatus::NewFiring,
+            Some(Reason::RepeatIntervalElapsed) => dedup_status == DedupStatus::Firing,
+            _ => dedup_status.is_end(),
         }
     }
 
     /// Renders the route's labels over all alerts, and then removes the resolved alerts if `send_resolved` is off.
-    fn finish(&mut self, route: &RouteInfo, terms: Terms) {
+    fn finish(&mut self, route: &RouteInfo, settings: DedupSettings) {
         if !route.route.labels.is_empty() {
             self.notification.route_labels = route_labels(route, &self.notification);
         }
 
         let Notification { alerts, fingerprints, known, .. } = &mut self.notification;
-        if !terms.send_resolved {
+        if !settings.send_resolved {
             let mut fires = alerts.iter().map(|alert| alert.ends_at.is_none());
             fingerprints.retain(|_| fires.next() == Some(true));
             let mut fires = alerts.iter().map(|alert| alert.ends_at.is_none());
@@ -292,7 +293,7 @@ impl Content {
     }
 
     /// Whether the message has a firing alert that is new to the receiver.
-    pub fn is_page(&self) -> bool {
+    pub fn has_new_firing(&self) -> bool {
         self.reason.is_some_and(Reason::is_page)
     }
 
@@ -307,22 +308,22 @@ impl Content {
 
     /// Returns the number of notifications that the log entry had counted before this one.
     pub fn log_count(&self) -> u64 {
-        self.seen.as_deref().map_or(0, |entry| entry.log_count)
+        self.prior_entry.as_deref().map_or(0, |entry| entry.log_count)
     }
 
     /// Converts the content into the record that is written to the notification log after a successful request.
     pub fn into_log_record(
         self,
-        (sent, done): (Time, Time),
+        (requested_at, answered_at): (Time, Time),
         receiver_data: Option<ReceiverData>,
         route: &RouteInfo,
     ) -> Delivered {
-        let Content { seen, due, firing, ends: resolved, .. } = self;
+        let Content { prior_entry, due, firing, ends: resolved, .. } = self;
         Delivered {
-            seen,
+            seen: prior_entry,
             due,
-            sent,
-            done,
+            sent: requested_at,
+            done: answered_at,
             firing,
             resolved,
             receiver_data,
@@ -334,10 +335,13 @@ impl Content {
 /// Returns the latest time at which the first held alert is notified as resolved: see [`Content::held_until`].
 fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
     found
-        .facts
+        .snapshots
         .iter()
-        .filter(|fact| fact.phase == Phase::Held && matches!(dedup.told(fact), Told::Firing | Told::Open))
-        .filter_map(|fact| fact.ends_at.checked_add_signed(delta(HOLD)))
+        .filter(|snapshot| {
+            snapshot.phase == Phase::Held
+                && matches!(dedup.notified_as(snapshot), NotifiedAs::Firing | NotifiedAs::MaybeFiring)
+        })
+        .filter_map(|snapshot| snapshot.ends_at.checked_add_signed(delta(HOLD)))
         .filter(|until| *until > found.now)
         .min()
 }

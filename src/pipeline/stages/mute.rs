@@ -8,7 +8,7 @@ use crate::{
     pipeline::{
         grouping::group::GroupState,
         notify::{
-            due::{Fact, Muting},
+            due::{AlertSnapshot, Muting},
             mute::{self, Mute, Suppressed},
         },
     },
@@ -19,7 +19,7 @@ use crate::{
 pub(crate) struct Evaluation {
     pub now: Time,
     /// A snapshot of each alert of the group, in the order of the group's members.
-    pub facts: Vec<Fact>,
+    pub snapshots: Vec<AlertSnapshot>,
     pub suppressed: Suppressed,
     /// Names of the time intervals that mute the route.
     pub muted_by: Vec<Arc<str>>,
@@ -30,7 +30,7 @@ pub(crate) struct Evaluation {
 
 /// Runs the inhibit, time and silence stages over the group's alerts at `now`. As in Alertmanager, time intervals are
 /// evaluated at the time of the last flush. An interval that has begun since mutes only the alerts that arrived since.
-pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Absence, now: Time) -> Evaluation {
+pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, post_gaps: &Absence, now: Time) -> Evaluation {
     state.members.sort();
     let route = &state.route;
     let members = &state.members;
@@ -44,7 +44,7 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
 
     let mut found = Evaluation {
         now,
-        facts: Vec::with_capacity(members.len()),
+        snapshots: Vec::with_capacity(members.len()),
         suppressed: Suppressed::default(),
         muted_by: muted_by.unwrap_or_default(),
         grace_until: None,
@@ -53,23 +53,23 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
     // The fingerprints are read in a pass of their own, so that the cache misses overlap.
     let fingerprints: Vec<Fingerprint> = members.iter().map(|member| member.entry.fingerprint()).collect();
     for (member, fingerprint) in members.iter().zip(fingerprints) {
-        let mut fact = member.fact(absence, now);
+        let mut snapshot = member.snapshot(post_gaps, now);
         let labels = member.entry.labels();
-        let interval = if fact.accepted_at > flushed_at { interval_now } else { interval };
+        let interval = if snapshot.accepted_at > flushed_at { interval_now } else { interval };
         let stages = mute::MuteStages { inhibitor: &route.inhibitor, silences, interval, now };
         let mute = stages.mute(fingerprint, labels);
 
-        let mut waits_until = member.waits_until(fact.phase);
+        let mut waits_until = member.waits_until(snapshot.phase);
         // An undelivered firing may still be sent after a time interval begins, but not after a silence does.
-        let is_owed_and_silenced =
+        let is_undelivered_and_silenced =
             || !state.pending.is_empty() && !silences.silencing(fingerprint, labels, now).0.is_empty();
-        fact.muting = match &mute {
+        snapshot.muting = match &mute {
             None => Muting::None,
             Some(Mute::Inhibited { source, .. }) => {
                 waits_until = route.inhibitor.source(*source).and_then(|source| source.grace_until());
                 Muting::Suppressed
             }
-            Some(Mute::Interval(_)) if is_owed_and_silenced() => Muting::Suppressed,
+            Some(Mute::Interval(_)) if is_undelivered_and_silenced() => Muting::Suppressed,
             Some(Mute::Interval(_)) => Muting::Interval,
             Some(Mute::Silenced(_, Some(acknowledged_at))) => Muting::Acknowledged(*acknowledged_at),
             Some(Mute::Silenced(..)) if silences.lets_ends_pass() => Muting::UntilResolved,
@@ -77,7 +77,7 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
         };
 
         if let Some(mute) = mute
-            && fact.is_muted()
+            && snapshot.is_muted()
         {
             found.suppressed.add(&mute);
         }
@@ -86,7 +86,7 @@ pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, absence: &Ab
         {
             found.grace_until = Some(found.grace_until.map_or(until, |first| first.min(until)));
         }
-        found.facts.push(fact);
+        found.snapshots.push(snapshot);
     }
 
     found

@@ -17,7 +17,7 @@ use crate::{
             target::Target,
         },
         notify::{
-            due::{Dedup, Fact, Muting, Standing, Told},
+            due::{AlertSnapshot, Dedup, DedupStatus, Muting, NotifiedAs},
             mute::Suppression,
         },
     },
@@ -25,19 +25,19 @@ use crate::{
 };
 
 /// The state from which the content for one integration of a group is rebuilt between two flushes.
-pub(crate) struct Retried<'a> {
+pub(crate) struct BetweenFlushes<'a> {
     pub target: &'a Target,
     pub state: &'a mut GroupState,
     pub entry: Option<Arc<LogEntry>>,
     pub now: Instant,
 }
 
-impl Retried<'_> {
+impl BetweenFlushes<'_> {
     /// Builds the message from the group's current state. Once a silence or an inhibition has suspended the retries,
     /// only what the last flush found due causes a message. The exception is a new firing alert while an alert of the
     /// group is inhibited.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
-        let has_dropped = self.pending().is_some_and(|pending| pending.owed.follow_mutes(&found.facts));
+        let has_dropped = self.pending().is_some_and(|pending| pending.undelivered.follow_mutes(&found.snapshots));
         let has_suspended = self.has_suspended(&found);
         let was_suspended =
             self.pending().is_some_and(|pending| mem::replace(&mut pending.is_suspended, has_suspended));
@@ -50,7 +50,7 @@ impl Retried<'_> {
         // A silence shows that a person knows of the problem, and an inhibition does not. The new alert may be the
         // critical one that has replaced an undelivered warning. Resolutions wait for their flush even then, or a short
         // recovery would close the incident.
-        let may_replace_inhibited = content.is_page() && found.suppressed.has(Suppression::Inhibition);
+        let may_replace_inhibited = content.has_new_firing() && found.suppressed.has(Suppression::Inhibition);
         if has_met_mute && !may_replace_inhibited && !content.log_only && !self.has_unmuted(&found) {
             content.reason = None;
             content.ends_wait_until = None;
@@ -65,10 +65,13 @@ impl Retried<'_> {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let has_started_over = self.state.schedule.flushed_at().is_none();
 
-        for (member, fact) in self.state.members.iter().zip(&mut found.facts) {
-            let is_in_group_wait = has_started_over && !member.may_leave() && self.owed_until(fact).is_none();
-            if (member.muted || is_in_group_wait) && !fact.is_muted() && dedup.told(fact) != Told::Firing {
-                fact.muting = Muting::Suppressed;
+        for (member, snapshot) in self.state.members.iter().zip(&mut found.snapshots) {
+            let is_in_group_wait = has_started_over && !member.may_leave() && self.retry_deadline(snapshot).is_none();
+            if (member.muted || is_in_group_wait)
+                && !snapshot.is_muted()
+                && dedup.notified_as(snapshot) != NotifiedAs::Firing
+            {
+                snapshot.muting = Muting::Suppressed;
             }
         }
     }
@@ -76,46 +79,46 @@ impl Retried<'_> {
     /// Whether a firing, resolution or repeat of the last flush is undelivered, and blocked only by a mute that has
     /// begun since.
     fn has_suspended(&self, found: &Evaluation) -> bool {
-        let is_retried = |fact: &Fact| self.owed_until(fact).is_some_and(|until| self.now < until);
-        self.of_flush(found).any(|(_, fact)| fact.muting != Muting::None && is_retried(fact))
-            || self.has_end_or_repeat(found, Fact::is_muted)
+        let is_retried = |snapshot: &AlertSnapshot| self.retry_deadline(snapshot).is_some_and(|until| self.now < until);
+        self.of_flush(found).any(|(_, snapshot)| snapshot.muting != Muting::None && is_retried(snapshot))
+            || self.has_end_or_repeat(found, AlertSnapshot::is_muted)
     }
 
     /// Whether a firing, resolution or repeat of the last flush is undelivered, and not blocked by a mute.
     fn has_unmuted(&self, found: &Evaluation) -> bool {
-        let may_be_sent = |fact: &Fact| matches!(fact.muting, Muting::None | Muting::Interval);
-        found.facts.iter().any(|fact| may_be_sent(fact) && self.owed_until(fact).is_some())
-            || self.has_end_or_repeat(found, |fact| !fact.is_muted())
+        let may_be_sent = |snapshot: &AlertSnapshot| matches!(snapshot.muting, Muting::None | Muting::Interval);
+        found.snapshots.iter().any(|snapshot| may_be_sent(snapshot) && self.retry_deadline(snapshot).is_some())
+            || self.has_end_or_repeat(found, |snapshot| !snapshot.is_muted())
     }
 
     /// Whether a resolution or a repeat of the last flush is still due among the alerts that `is_selected` accepts, if
     /// their current muting is ignored.
-    fn has_end_or_repeat(&self, found: &Evaluation, is_selected: fn(&Fact) -> bool) -> bool {
+    fn has_end_or_repeat(&self, found: &Evaluation, is_selected: fn(&AlertSnapshot) -> bool) -> bool {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
-        let terms = content::terms(&self.state.route, &self.target.integration);
+        let settings = content::dedup_settings(&self.state.route, &self.target.integration);
 
-        let mut facts = Vec::new();
-        for (member, fact) in self.of_flush(found).filter(|(_, fact)| is_selected(fact)) {
-            let (standing, without_mute) = dedup.standing(&Fact { muting: Muting::None, ..*fact });
-            let is_found_end = standing == Standing::End && terms.send_resolved && member.may_leave();
-            if is_found_end || standing == Standing::Firing {
-                facts.push(without_mute);
+        let mut snapshots = Vec::new();
+        for (member, snapshot) in self.of_flush(found).filter(|(_, snapshot)| is_selected(snapshot)) {
+            let (dedup_status, without_mute) = dedup.dedup_status(&AlertSnapshot { muting: Muting::None, ..*snapshot });
+            let is_found_end = dedup_status == DedupStatus::End && settings.send_resolved && member.may_leave();
+            if is_found_end || dedup_status == DedupStatus::Firing {
+                snapshots.push(without_mute);
             }
         }
 
-        !facts.is_empty() && dedup.reason(&facts, terms, self.state.flush(), None).is_some()
+        !snapshots.is_empty() && dedup.reason(&snapshots, settings, self.state.flush(), None).is_some()
     }
 
     /// Returns the alerts that were not muted at the last flush, each with its current snapshot.
-    fn of_flush<'f>(&'f self, found: &'f Evaluation) -> impl Iterator<Item = (&'f Member, &'f Fact)> {
-        self.state.members.iter().zip(&found.facts).filter(|(member, _)| !member.muted)
+    fn of_flush<'f>(&'f self, found: &'f Evaluation) -> impl Iterator<Item = (&'f Member, &'f AlertSnapshot)> {
+        self.state.members.iter().zip(&found.snapshots).filter(|(member, _)| !member.muted)
     }
 
     fn pending(&mut self) -> Option<&mut Pending> {
         self.state.pending.iter_mut().find(|pending| pending.key == self.target.key)
     }
 
-    fn owed_until(&self, fact: &Fact) -> Option<Instant> {
-        self.state.pending(&self.target.key)?.owed.deadline(fact.hash, self.entry.as_deref())
+    fn retry_deadline(&self, snapshot: &AlertSnapshot) -> Option<Instant> {
+        self.state.pending(&self.target.key)?.undelivered.deadline(snapshot.hash, self.entry.as_deref())
     }
 }

@@ -94,7 +94,7 @@ async fn new_nodes_resolve_an_alert_that_has_ended_under_a_silence_long_before_t
 
 #[tokio::test(start_paused = true)]
 #[ignore = "long tier"]
-async fn nodes_that_forget_at_different_times_make_no_exchange() {
+async fn pruning_the_log_at_different_times_causes_no_state_exchange() {
     let world = World::short_lived().await;
     world.open("Standing").await;
     for pod in ["P1", "P2", "P3", "P4", "P5"] {
@@ -163,7 +163,7 @@ async fn a_node_without_peers_frees_the_keys_of_its_digests() {
     world.silence(0, "Other").await;
 
     // Computing a digest for a time in the past expires no key, so the check itself frees nothing.
-    let held = world.node(0).whole.api.intake.keeper.outbox().held().unwrap();
+    let held = world.node(0).whole.api.intake.persister.outbox().held().unwrap();
     let are_empty = || [Kind::Log, Kind::Silence].map(|kind| held.digest(kind, Time::UNIX_EPOCH).is_empty());
     assert_eq!(are_empty(), [false, false]);
 

@@ -23,13 +23,14 @@ async fn mixed_cluster() -> (World, Arc<Alertmanager>) {
 /// Makes `node` ask its peers, as it does before a notification. Returns the number of silences that it has afterwards.
 async fn ask(node: &Node) -> usize {
     let key = LogKey { group_key: "{}:{}".into(), receiver: "team".into(), integration: "webhook".into(), index: 0 };
-    let question = Question { key, route: 0, group: Fingerprint(0), seen: None, alerts: vec![], limit: secs(10.0) };
+    let question =
+        Question { key, route: 0, group: Fingerprint(0), prior_entry: None, alerts: vec![], limit: secs(10.0) };
     node.coordinator.peer().ask(question).await;
     node.silences.all().len()
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_node_reads_for_the_one_that_notifies() {
+async fn the_first_node_reads_the_alertmanagers_state_for_the_notifying_node() {
     let (world, theirs) = mixed_cluster().await;
     assert_eq!(ask(world.node(2)).await, 1);
     assert_eq!(*theirs.readers.lock(), [ip(0)]);

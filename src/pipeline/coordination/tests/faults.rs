@@ -110,7 +110,7 @@ async fn when_the_first_node_is_killed_before_its_turn_the_next_notifies_within_
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_the_sender_is_killed_another_node_notifies_again() {
+async fn when_the_sending_node_is_killed_another_node_notifies_again() {
     let mut world = World::new([0; 3]).await;
     world.set(Behaviour::TakeAfter(20.0));
     world.fire(&ALL, "a");
@@ -179,7 +179,7 @@ async fn an_alert_that_is_posted_to_one_node_at_a_time_goes_on_firing_until_nobo
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_peer_holds_no_expiry_on_nodes_that_got_the_post() {
+async fn a_dead_peer_delays_no_resolution_on_nodes_that_got_the_post() {
     let mut world = World::new([0; 3]).await;
     world.kill(2).await;
     world.fire(&[0, 1], "a");
@@ -203,7 +203,7 @@ async fn an_expired_alert_is_not_resolved_while_the_peer_that_got_its_posts_is_u
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silence_of_one_node_holds_on_all_within_a_moment() {
+async fn a_silence_created_on_one_node_applies_on_all_within_50_ms() {
     let world = World::new([0; 3]).await;
     world.silence(2, "a").await;
     world.pass(0.05).await;
@@ -284,7 +284,7 @@ async fn every_node_knows_what_all_of_them_decided_and_who_does_not_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn while_one_node_sends_the_others_say_whose_claim_stands() {
+async fn while_one_node_sends_the_decision_logs_of_the_others_name_its_claim() {
     let world = World::new([0; 3]).await;
     world.set(Behaviour::TakeAfter(20.0));
     world.fire(&ALL, "a");

@@ -191,7 +191,7 @@ async fn the_settle_timeout_bounds_the_search() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_start_on_a_directory_holds_nothing() {
+async fn a_second_start_on_a_directory_does_not_wait_for_the_peer_search() {
     let mut world = World::before_rollout().await;
     world.only_one_is_left().await;
     world.kill(0).await;
@@ -204,7 +204,7 @@ async fn a_second_start_on_a_directory_holds_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_empty_node_whose_flags_have_only_addresses_holds_nothing() {
+async fn an_empty_node_with_only_peer_addresses_does_not_wait_for_the_peer_search() {
     let mut world = World::before_rollout().await;
     for index in ALL {
         world.kill(index).await;

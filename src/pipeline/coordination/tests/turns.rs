@@ -46,7 +46,7 @@ async fn three_nodes_outlast_a_short_refusal_whichever_got_the_post() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refusal_that_follows_retries_does_not_use_up_all_nodes_either() {
+async fn a_permanent_refusal_after_retries_leaves_a_later_node_to_deliver() {
     let world = at_flush(RARE_FLUSHES, &ALL, Behaviour::Refuse).await;
     world.pass(4.0).await;
     world.set(Behaviour::RefuseForGood);

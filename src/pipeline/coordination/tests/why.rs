@@ -45,7 +45,7 @@ impl World {
     }
 
     /// Returns the sentences in which the page Why of the node at `index` warns of a possible duplicate of `a`.
-    async fn doubts(&self, index: usize) -> Vec<String> {
+    async fn duplicate_warnings(&self, index: usize) -> Vec<String> {
         self.why_says(index, "a", "may have come twice").await
     }
 
@@ -65,11 +65,11 @@ impl World {
         texts.filter(|text| text.contains(words)).collect()
     }
 
-    async fn assert_doubts(&self, index: usize, first: &str, second: &str) {
-        let doubts = self.doubts(index).await;
-        let [doubt] = &doubts[..] else { panic!("{doubts:?}") };
-        assert!(doubt.starts_with(first) && doubt.contains(" to team webhook at "), "{doubt}");
-        assert!(doubt.contains(&format!("{second} sent the message")), "{doubt}");
+    async fn assert_duplicate_warning(&self, index: usize, first: &str, second: &str) {
+        let duplicate_warnings = self.duplicate_warnings(index).await;
+        let [warning] = &duplicate_warnings[..] else { panic!("{duplicate_warnings:?}") };
+        assert!(warning.starts_with(first) && warning.contains(" to team webhook at "), "{warning}");
+        assert!(warning.contains(&format!("{second} sent the message")), "{warning}");
     }
 }
 
@@ -78,14 +78,14 @@ async fn a_node_that_is_killed_during_its_request_is_named_while_it_is_down_and_
     let mut world = World::during_request().await;
     world.kill(0).await;
     world.pass(20.0).await;
-    world.assert_doubts(2, "n0 was sending", "n1").await;
+    world.assert_duplicate_warning(2, "n0 was sending", "n1").await;
 
     world.restart(0).await;
     world.resolve(&ALL, "a");
     world.pass(120.0).await;
     assert_eq!(world.messages().last().unwrap(), "/a");
     for index in ALL {
-        world.assert_doubts(index, "n0 was sending", "n1").await;
+        world.assert_duplicate_warning(index, "n0 was sending", "n1").await;
     }
 }
 
@@ -96,19 +96,19 @@ async fn a_node_is_named_whether_it_is_killed_early_or_late_in_its_request() {
         world.pass(killed_after).await;
         world.kill(0).await;
         world.pass(30.0).await;
-        world.assert_doubts(2, "n0", "n1").await;
+        world.assert_duplicate_warning(2, "n0", "n1").await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_claim_that_a_message_has_followed_raises_no_doubt() {
+async fn a_claim_followed_by_its_notification_gives_no_duplicate_warning() {
     let mut world = World::with_late_peers().await;
     world.pass(20.0).await;
-    assert_eq!(world.doubts(2).await, [""; 0]);
+    assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
 
     world.kill(0).await;
     world.pass(10.0).await;
-    assert_eq!(world.doubts(2).await, [""; 0]);
+    assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -119,7 +119,7 @@ async fn a_node_that_is_stopped_during_its_request_is_named_once() {
 
     world.restart(0).await;
     world.pass(5.0).await;
-    world.assert_doubts(0, "n0 was sending", "n1").await;
+    world.assert_duplicate_warning(0, "n0 was sending", "n1").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,24 +131,24 @@ async fn a_node_that_is_killed_during_a_resolution_is_named_too() {
     world.kill(0).await;
     world.pass(90.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
-    world.assert_doubts(2, "n0 was sending", "n1").await;
+    world.assert_duplicate_warning(2, "n0 was sending", "n1").await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_request_raises_no_doubt_even_if_its_node_dies_afterwards() {
+async fn a_slow_request_gives_no_duplicate_warning_even_if_its_node_dies_afterwards() {
     let mut world = World::during_request().await;
     world.pass(10.0).await;
-    assert_eq!(world.doubts(2).await, [""; 0]);
+    assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
 
     world.kill(0).await;
     world.resolve(&ALL, "a");
     world.pass(60.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
-    assert_eq!(world.doubts(2).await, [""; 0]);
+    assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_request_that_has_failed_raises_no_doubt() {
+async fn a_slow_request_that_has_failed_gives_no_duplicate_warning() {
     let world = World::new([0; 3]).await;
     world.set(Behaviour::RefuseAfter(8.0));
     world.fire(&ALL, "a");
@@ -157,5 +157,5 @@ async fn a_slow_request_that_has_failed_raises_no_doubt() {
     world.set(Behaviour::Take);
     world.pass(20.0).await;
     assert_eq!(world.messages(), ["a/"]);
-    assert_eq!(world.doubts(2).await, [""; 0]);
+    assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
 }

@@ -87,7 +87,7 @@ async fn an_end_that_cannot_be_notified_is_tried_at_every_tick() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_answer_is_one_notification() {
+async fn a_slow_answer_causes_no_second_request() {
     let w = World::new(Setup::new(0.0, 0.5, 3600.0));
     w.hook(0).script([Answer::AcceptAfter(20.0)]);
     w.fire(&["a"]);
@@ -136,7 +136,7 @@ async fn the_retry_after_of_a_maintenance_page_is_honoured_briefly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_retry_says_what_is_true_then() {
+async fn a_retry_lists_the_alerts_that_are_current_and_unmuted_at_its_time() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.hook(0).script([Answer::RetryAfter(5)]);
     w.fire(&["a", "c"]);
@@ -198,7 +198,7 @@ async fn a_second_firing_within_an_outage_is_notified_if_ends_are_not_and_a_refu
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_two_integrations_the_failing_one_does_not_touch_the_other() {
+async fn a_failing_integration_does_not_delay_another_of_the_same_receiver() {
     let w = World::new(Setup { hooks: vec![true, true], ..Setup::new(0.0, 1.0, 3600.0) });
     w.hook(1).script(std::iter::repeat_n(Answer::Status(500), 6));
     w.fire(&["a"]);
@@ -303,7 +303,7 @@ async fn an_end_that_a_receiver_never_takes_is_given_up_after_five_days() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_a_receiver_is_back_all_that_waits_for_it_goes() {
+async fn when_a_receiver_recovers_all_waiting_groups_are_sent_at_once() {
     let w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 300.0, 36000.0) });
     w.hook(0).refuse_until(60.0);
     let names: Vec<String> = (0..20).map(|n| format!("n{n}")).collect();

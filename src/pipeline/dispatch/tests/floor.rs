@@ -26,7 +26,7 @@ fn at(second: &str, forced: u64) -> (Vec<String>, u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whatever_says_wait_the_page_comes_six_seconds_after_alertmanagers() {
+async fn any_endless_wait_ends_at_most_six_seconds_after_alertmanager_would_send() {
     let healthy = Scripted::default();
     assert_eq!(page(healthy, 100.0).await, at("30.0", 0));
     assert_eq!(page(Scripted { never_settles: true, ..healthy }, 100.0).await, at("47.0", 1));
@@ -41,12 +41,12 @@ async fn whatever_says_wait_the_page_comes_six_seconds_after_alertmanagers() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_turn_is_later_than_alertmanagers() {
+async fn a_late_turn_is_capped_at_the_time_when_alertmanager_would_send() {
     assert_eq!(page(Scripted { turn: Duration::from_secs(900), ..Scripted::default() }, 100.0).await, at("45.0", 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_request_in_flight_comes_first_but_not_for_ever() {
+async fn a_peers_request_in_flight_postpones_the_send_deadline_up_to_a_limit() {
     let in_flight = |seconds| {
         let in_flight_until = Some(now() + Duration::from_secs(seconds));
         Scripted { always_claims: true, in_flight_until, ..Scripted::default() }
@@ -57,7 +57,7 @@ async fn a_request_in_flight_comes_first_but_not_for_ever() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lane_that_never_moves_is_passed() {
+async fn an_attempt_that_gets_no_slot_is_forced_at_the_send_deadline() {
     let w = World::new(Setup { open_files_max: Some(0), ..Setup::new(30.0, 300.0, 3600.0) });
     w.fire(&["a"]);
     w.at(100.0).await;
@@ -65,7 +65,7 @@ async fn a_lane_that_never_moves_is_passed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_does_not_act_for_a_receiver_that_is_slow_or_fails() {
+async fn a_slow_or_failing_receiver_does_not_trigger_the_send_deadline() {
     let w = World::new(Setup { peer: Scripted::default().peer(), ..Setup::new(1.0, 300.0, 3600.0) });
     w.hook(0).script([Answer::FailAfter(40.0), Answer::Status(503), Answer::RetryAfter(30), Answer::AcceptAfter(40.0)]);
     w.fire(&["a"]);

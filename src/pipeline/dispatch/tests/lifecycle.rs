@@ -38,7 +38,7 @@ async fn an_end_that_was_notified_makes_no_group_after_a_restart() {
 /// An alert that the disk has as firing, but that was notified as resolved, does not shorten a new alert's
 /// `group_wait`.
 #[tokio::test(start_paused = true)]
-async fn an_alert_that_comes_soon_after_a_restart_waits_as_ever() {
+async fn an_alert_posted_soon_after_a_restart_waits_for_its_whole_group_wait() {
     for is_before_groups in [false, true] {
         let w = World::new(Setup { start_delay: 2.0, ..Setup::new(4.0, 10.0, 3600.0) });
         w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(15.0)))]);
@@ -128,10 +128,10 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
     w.fire(&["a"]);
     w.at(24.2).await;
 
-    let (key, seen) = w.nflog.all().remove(0);
+    let (key, prior_entry) = w.nflog.all().remove(0);
     let delivered = Delivered {
-        firing: seen.histories().map(|(alert, _)| (alert, 1)).collect(),
-        seen: Some(seen),
+        firing: prior_entry.histories().map(|(alert, _)| (alert, 1)).collect(),
+        seen: Some(prior_entry),
         due: w.time(24.0),
         sent: w.time(24.0),
         done: w.time(24.1),
@@ -165,7 +165,7 @@ async fn a_reload_does_not_touch_a_request_in_flight() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_group_whose_route_changed_does_not_send_what_is_in_flight() {
+async fn a_group_whose_route_changed_does_not_repeat_the_request_in_flight() {
     let setup = Setup::new(0.0, 1.0, 3600.0);
     let mut w = World::new(setup.clone());
     w.hook(0).script([Answer::AcceptAfter(5.0)]);
@@ -197,7 +197,7 @@ async fn a_delivery_survives_a_reload_that_rebuilds_its_group() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reload_tries_at_once_what_has_failed() {
+async fn a_reload_retries_a_failed_delivery_at_once() {
     let setup = Setup::new(0.0, 300.0, 3600.0);
     let mut w = World::new(setup.clone());
     w.hook(0).script([Answer::RetryAfter(100)]);
@@ -240,7 +240,7 @@ async fn a_reload_that_takes_a_receiver_away_drops_its_deliveries() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_due_goes_at_once_after_a_reload() {
+async fn a_due_notification_is_sent_at_once_after_a_reload() {
     let setup = Setup::new(0.0, 300.0, 36000.0);
     let mut w = World::new(setup);
     w.fire(&["a"]);
@@ -296,7 +296,7 @@ async fn the_store_keeps_a_resolved_alert_until_its_end_was_notified() {
     w.at(1.0).await;
     w.resolve(&["a"]);
 
-    let gc = |w: &World| w.alerts.gc(w.clock.now(), &|entry| w.dispatcher.holds(entry));
+    let gc = |w: &World| w.alerts.gc(w.clock.now(), &|entry| w.dispatcher.has_in_group(entry));
     w.at(2.0).await;
     assert!(gc(&w).is_empty());
 
@@ -336,7 +336,7 @@ async fn an_alert_that_a_sender_confirms_after_a_restart_does_not_wait_for_the_n
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_before() {
+async fn an_alert_that_expired_on_disk_is_notified_at_once_when_its_sender_confirms_it() {
     let w = World::new(Setup::new(0.4, 60.0, 36000.0));
     let post = |w: &World, name: &str, starts: f64, ends: f64| {
         w.put(&[w.posted(&[("alertname", name)], Some(w.time(starts)), Some(w.time(ends)))]);
@@ -360,7 +360,7 @@ async fn the_same_holds_if_it_seems_to_have_expired_and_the_group_was_notified_b
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_end_from_before_the_restart_that_is_posted_first_holds_up_nothing() {
+async fn an_old_resolution_posted_first_after_a_restart_delays_no_other_alert() {
     // `until` is the alert's end on disk, and `since` is the start that its sender gives after the restart.
     for (until, since) in [(60.0, 0.5), (60.0, 1.0), (51.0, 52.0)] {
         let w = World::new(Setup::new(0.4, 60.0, 36000.0));
@@ -416,7 +416,7 @@ async fn a_reload_soon_after_a_restart_notifies_at_once_what_is_due() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_alert_that_was_not_notified_before_the_restart_waits_no_longer_for_having_ended_between() {
+async fn an_unnotified_alert_that_ends_and_fires_again_after_a_restart_waits_only_group_wait() {
     let w = World::new(Setup::new(0.4, 60.0, 36000.0));
     w.at(50.0).await;
     w.fire(&["a"]);
@@ -469,7 +469,7 @@ async fn what_a_shutdown_has_cut_off_is_sent_again_and_its_end_follows() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_end_that_is_due_in_a_removed_group_is_notified_by_the_one_that_takes_its_place() {
+async fn a_resolution_due_in_a_removed_group_is_notified_by_the_replacing_group() {
     let mut w = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 10.0, 3600.0) });
     w.fire(&["a", "b", "c"]);
     w.at(1.0).await;

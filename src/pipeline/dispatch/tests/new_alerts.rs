@@ -6,7 +6,7 @@ use super::{
 };
 
 /// Returns the names of the newly firing alerts in each accepted notification.
-fn news(w: &World, hook: usize) -> Vec<String> {
+fn new_alert_names(w: &World, hook: usize) -> Vec<String> {
     let names = |request: &Received| {
         assert_eq!(request.alerts.len(), request.known.len());
         let alerts = request.alerts.iter().zip(&request.known);
@@ -26,8 +26,8 @@ async fn an_alert_is_new_to_each_integration_until_that_has_accepted_it() {
     w.hook(1).refuse_until(80.0);
 
     w.at(500.0).await;
-    assert_eq!(news(&w, 0), ["ab", "c", ""]);
-    assert_eq!(news(&w, 1), ["ab", "c", ""]);
+    assert_eq!(new_alert_names(&w, 0), ["ab", "c", ""]);
+    assert_eq!(new_alert_names(&w, 1), ["ab", "c", ""]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -37,7 +37,7 @@ async fn an_alert_that_comes_out_of_a_silence_is_new() {
     w.fire(&["a", "b"]);
 
     w.at(200.0).await;
-    assert_eq!(news(&w, 0), ["b", "a"]);
+    assert_eq!(new_alert_names(&w, 0), ["b", "a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -49,5 +49,5 @@ async fn a_restart_makes_no_alert_new() {
     w.fire(&["b", "c"]);
 
     w.at(200.0).await;
-    assert_eq!(news(&w, 0).last().unwrap(), "c");
+    assert_eq!(new_alert_names(&w, 0).last().unwrap(), "c");
 }

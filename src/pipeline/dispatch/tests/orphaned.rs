@@ -8,7 +8,7 @@ use super::{
 };
 
 #[tokio::test(start_paused = true)]
-async fn ends_wait_for_it_and_what_fires_does_not() {
+async fn resolutions_wait_for_an_orphaned_request_and_firings_do_not() {
     let peer = Scripted { orphan_until: Some(now() + Duration::from_secs(45)), ..Scripted::default() }.peer();
     let w = World::new(Setup { peer, ..Setup::new(1.0, 10.0, 3600.0) });
     w.fire(&["a", "b"]);

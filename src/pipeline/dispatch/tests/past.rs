@@ -8,7 +8,7 @@ use crate::state::nflog::Nflog;
 /// The size of the encoded log entry matters, because each notification writes it to disk and sends it to every peer.
 #[tokio::test(start_paused = true)]
 #[ignore = "long tier"]
-async fn thirty_days_of_ever_new_alerts_leave_the_record_as_it_was_on_the_first() {
+async fn the_log_entry_does_not_grow_over_thirty_days_of_new_alerts() {
     for send_resolved in [true, false] {
         let setup = Setup { hooks: vec![send_resolved], resolve_timeout: 7200.0, ..Setup::new(1.0, 1.0, 86_400.0) };
         let w = World::new(Setup { group_by: Vec::new(), ..setup });

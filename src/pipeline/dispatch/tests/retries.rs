@@ -115,7 +115,7 @@ async fn a_firing_that_ends_under_a_mute_is_not_sent_however_short_the_mute_is()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_firing_that_ends_after_its_mute_is_still_owed() {
+async fn an_undelivered_firing_that_ends_after_its_mute_is_still_sent() {
     let w = World::new(Setup::new(0.0, 300.0, 3600.0));
     w.hook(0).refuse_until(120.0);
     w.fire(&["a"]);

@@ -10,7 +10,7 @@ use crate::{
     base::clock::Clock,
     pipeline::notify::{
         Peer,
-        peer::{Neighbours, Order, Others, Outlook, PeerNames, Position, Question, Step},
+        peer::{Neighbours, Order, PeerAttempts, PeerNames, PeerWaits, Position, Question, Step},
     },
     state::nflog::LogKey,
 };
@@ -47,9 +47,9 @@ impl Neighbours for Scripted {
         self.never_settles.then(|| pending().boxed())
     }
 
-    fn others(&self, _: &LogKey, _: u64, base: Instant, delay: Duration) -> Others {
+    fn peer_waits(&self, _: &LogKey, _: u64, base: Instant, delay: Duration) -> PeerWaits {
         let claim_until = self.always_claims.then(|| now() + Duration::from_secs(3600));
-        Others { claim_until, turn: base + delay + self.turn }
+        PeerWaits { claim_until, turn: base + delay + self.turn }
     }
 
     fn ask(&self, _: Question) -> BoxFuture<'_, Answered> {
@@ -60,13 +60,13 @@ impl Neighbours for Scripted {
         !(self.never_consents && matches!(step, Step::Begin { .. }))
     }
 
-    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
+    fn peer_attempts(&self, _: &LogKey, _: u64) -> PeerAttempts {
         let ahead = |until: Option<Instant>| until.filter(|until| now() < *until);
-        Outlook {
+        PeerAttempts {
             in_flight_until: ahead(self.in_flight_until),
             ends_wait_until: ahead(self.orphan_until),
             delay: self.alertmanagers_until.into_iter().filter_map(ahead).map(|_| Duration::from_secs(5)).sum(),
-            ..Outlook::default()
+            ..PeerAttempts::default()
         }
     }
 

@@ -73,7 +73,7 @@ async fn an_alert_that_nobody_posts_again_resolves_by_itself() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_and_without_send_resolved_side_by_side() {
+async fn of_two_integrations_only_the_one_with_send_resolved_gets_resolutions() {
     let w = World::new(Setup { hooks: vec![true, false], resolve_timeout: 10.0, ..Setup::new(1.0, 5.0, 3600.0) });
     w.at(1.0).await;
     w.fire(&["v1", "v2"]);
@@ -111,7 +111,7 @@ fn rule(source: &str, target: &str) -> serde_json::Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_source_takes_its_target_out_of_the_batch_while_it_fires() {
+async fn an_inhibited_alert_is_left_out_while_its_source_fires() {
     let inhibit = vec![rule("alertname=\"JobDown\"", "alertname=\"InstanceDown\"")];
     let w = World::new(Setup { inhibit, ..Setup::new(1.0, 1.0, 1.0) });
     let job = [("job", "j"), ("zone", "z")];
@@ -211,7 +211,7 @@ async fn the_start_delay_holds_groups_back_and_the_grid_begins_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_start_delay_of_a_move_covers_a_source_that_is_posted_long_after_its_target() {
+async fn a_long_start_delay_lets_a_late_source_inhibit_its_target() {
     let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=target"]});
 
     for (start_delay, is_target_notified) in [(0.0, true), (120.0, false)] {
@@ -608,7 +608,7 @@ async fn an_incident_is_new_when_no_alert_of_the_last_message_still_fires() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_deferred_address_costs_the_others_no_firing_however_short() {
+async fn a_short_firing_reaches_the_other_addresses_while_one_is_deferred() {
     for interval in [1.0, 20.0, 300.0] {
         for end in [0.5, 19.9, 39.9, 59.9, 95.0] {
             let w = World::new(Setup { hooks: vec![false], ..Setup::new(0.0, interval, 3600.0) });

@@ -34,15 +34,15 @@ async fn a_flush_is_a_trace_with_a_part_for_each_integration() {
     assert_eq!(flush.attribute("alerting.alerts.count"), "2");
 
     let attempts: [&RecordedSpan; 2] = named(&spans, "notify.RetryStage.Exec").try_into().unwrap();
-    for (place, attempt) in attempts.into_iter().enumerate() {
+    for (index, attempt) in attempts.into_iter().enumerate() {
         assert!(attempt.is_child_of(flush));
         assert_eq!(attempt.attribute("alerting.group.name"), "team");
         assert_eq!(attempt.attribute("alerting.integration.name"), "webhook");
-        assert_eq!(attempt.attribute("alerting.integration.index"), place.to_string());
+        assert_eq!(attempt.attribute("alerting.integration.index"), index.to_string());
 
         let calls = named(&spans, "notify.Integration.Notify");
         let [call] = calls.into_iter().filter(|call| call.is_child_of(attempt)).collect::<Vec<_>>().try_into().unwrap();
-        assert_eq!((call.took, call.kind, call.failure.as_deref()), ([0.0, 3.0][place], 3, None));
+        assert_eq!((call.took, call.kind, call.failure.as_deref()), ([0.0, 3.0][index], 3, None));
         assert_eq!(call.attribute("alerting.notify.receiver.name"), "team");
         assert_eq!(call.attribute("alerting.notify.reason"), "first notification");
         assert_eq!(call.attribute("alerting.alerts.count"), "2");

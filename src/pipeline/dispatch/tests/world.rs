@@ -148,7 +148,7 @@ impl Notifier for Hook {
         };
 
         let refuses = self.refuses(&received);
-        let place = {
+        let index = {
             let mut all = self.requests.lock().unwrap();
             all.push(received);
             all.len() - 1
@@ -174,7 +174,7 @@ impl Notifier for Hook {
 
             let result = self.answer(answer).await;
             self.in_flight.lock().unwrap().0 -= 1;
-            self.requests.lock().unwrap()[place].accepted = result.is_ok();
+            self.requests.lock().unwrap()[index].accepted = result.is_ok();
             result
         })
     }
@@ -449,12 +449,12 @@ impl World {
     }
 
     /// Returns the webhook at `index` of the receiver `team`.
-    pub fn hook(&self, place: usize) -> Arc<Hook> {
-        self.hook_of("team", place)
+    pub fn hook(&self, index: usize) -> Arc<Hook> {
+        self.hook_of("team", index)
     }
 
-    pub fn hook_of(&self, receiver: &str, place: usize) -> Arc<Hook> {
-        self.outside.hook(receiver, place)
+    pub fn hook_of(&self, receiver: &str, index: usize) -> Arc<Hook> {
+        self.outside.hook(receiver, index)
     }
 
     /// Posts alerts that fire from now on without a known end.

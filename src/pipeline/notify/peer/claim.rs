@@ -73,7 +73,7 @@ pub struct Roster {
     /// The wait for each node that comes before this one.
     pub step: Duration,
     /// `--cluster.peer-timeout`: how long a node retries after error responses before it lets its peers try.
-    pub patience: Duration,
+    pub peer_timeout: Duration,
 }
 
 /// A claim that is passed on for a third node: the node's name, its claim, and the milliseconds since the claim was

@@ -14,7 +14,7 @@ use std::{collections::HashMap, time::Duration};
 use tokio::time::Instant;
 
 use super::{
-    AttemptEnd, Failing, HandOver, Others, Outlook, Step,
+    AttemptEnd, Failing, HandOver, PeerAttempts, PeerWaits, Step,
     claim::{millis, span},
     key_state::{Failed, KeyState, OwnClaim, PeerClaim, Rank, turn_of},
     orphaned_requests::Orphans,
@@ -52,13 +52,20 @@ pub struct Claims {
 impl Claims {
     /// Creates an empty state. `first_seq` must be above every sequence number that this node has ever used.
     #[must_use]
-    pub fn new(seq_floor: u64) -> Self {
-        Claims { keys: HashMap::new(), seq: seq_floor, sending: 0, ignored: 0 }
+    pub fn new(first_seq: u64) -> Self {
+        Claims { keys: HashMap::new(), seq: first_seq, sending: 0, ignored: 0 }
     }
 
     /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`. If
     /// there is a delay, remembers `key` so that its delivery can be woken early.
-    pub fn others(&mut self, key: &LogKey, log_count: u64, base: Instant, roster: &Roster, now: Instant) -> Others {
+    pub fn peer_waits(
+        &mut self,
+        key: &LogKey,
+        log_count: u64,
+        base: Instant,
+        roster: &Roster,
+        now: Instant,
+    ) -> PeerWaits {
         let id = KeyId::of(key);
         if !self.keys.contains_key(&id) {
             let turn = base + turn_of(roster, Rank::without_failures);
@@ -66,7 +73,7 @@ impl Claims {
                 let state = KeyState { waiting: Some(key.clone()), waits_until: Some(turn), ..KeyState::default() };
                 self.keys.insert(id, state);
             }
-            return Others { claim_until: None, turn };
+            return PeerWaits { claim_until: None, turn };
         }
 
         let state = self.keys.entry(id).or_default();
@@ -80,7 +87,7 @@ impl Claims {
             state.waiting = Some(key.clone());
             state.waits_until = claim_until.max(Some(turn)).max(other_wait);
         }
-        Others { claim_until, turn }
+        PeerWaits { claim_until, turn }
     }
 
     /// Records that this node begins to ask its peers for permission to send. Returns the claim to send with the
@@ -120,14 +127,14 @@ impl Claims {
     /// Returns what the peers have announced about their attempts for `key`. The fields about Alertmanagers keep their
     /// defaults, because Alertmanagers make no claims.
     #[must_use]
-    pub fn outlook(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> Outlook {
-        Outlook {
+    pub fn peer_attempts(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> PeerAttempts {
+        PeerAttempts {
             in_flight_until: self.in_flight_until(key, log_count, now),
             ends_wait_until: self.orphaned_until(key, now),
             limit: self.limit(key),
             failures: self.failures(key, log_count, roster),
             retried_until: self.keys.get(&key).and_then(|state| state.retried_until(log_count, roster, now)),
-            ..Outlook::default()
+            ..PeerAttempts::default()
         }
     }
 
@@ -163,7 +170,7 @@ impl Claims {
     /// Returns when the last valid claim of a sending peer expires; `None` if no peer is sending.
     #[must_use]
     pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
-        let sending = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
+        let sending = self.keys.get(&key)?.peer_claims.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
         sending.filter_map(|remote| remote.valid_until(log_count, now)).max()
     }
 
@@ -180,7 +187,7 @@ impl Claims {
 
     /// Returns the longest timeout that a peer has announced after a failure; `None` if no peer has failed.
     pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
-        let failing = self.keys.get(&key)?.others.iter().filter(|remote| remote.phase == ClaimPhase::Failing);
+        let failing = self.keys.get(&key)?.peer_claims.iter().filter(|remote| remote.phase == ClaimPhase::Failing);
         failing.map(|remote| remote.limit).max()
     }
 
@@ -239,7 +246,7 @@ impl Claims {
         let since = before.map_or(began, |failed| failed.since);
 
         let state = self.keys.entry(key).or_default();
-        let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.patience;
+        let has_tried_enough = refusals >= REFUSALS_MAX || now >= since + roster.peer_timeout;
         let hands_over = failing.hand_over != HandOver::AfterRetries
             || has_tried_enough
             || state.hand_overs(failing.log_count, roster) > 0;
@@ -253,7 +260,7 @@ impl Claims {
             incumbent: !hands_over,
             given_up: failing.given_up,
             is_next_free,
-            is_open_to_all: failing.permanent || failing.is_takeover,
+            is_open_to_all: failing.permanent || failing.posted_elsewhere,
             refusals,
             since,
         };
@@ -324,7 +331,7 @@ impl Claims {
         // Orphaned requests are included because a recently started node does not know them, not even its own.
         let orphans = state.orphans.claims(claim.key, now);
         let mut others: Vec<_> = orphans.map(|(holder, claim)| (holder, claim, millis(CLAIM_AGE_MAX))).collect();
-        for remote in &mut state.others {
+        for remote in &mut state.peer_claims {
             if remote.holder == *asker {
                 remote.agreed = yes;
                 continue;
@@ -356,7 +363,7 @@ impl Claims {
                 && remote.valid_until(log_count, now).is_some()
                 && roster.live.contains(&remote.holder)
         };
-        state.others.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
+        state.peer_claims.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
     }
 
     /// Records that `holder` has answered a forwarded question. `own` is the claim in its answer.
@@ -365,7 +372,8 @@ impl Claims {
             self.receive(holder, claim, Duration::ZERO, now);
         }
 
-        let remote = self.keys.get_mut(&key).and_then(|state| state.others.iter_mut().find(|h| h.holder == *holder));
+        let remote =
+            self.keys.get_mut(&key).and_then(|state| state.peer_claims.iter_mut().find(|h| h.holder == *holder));
         if let Some(remote) = remote {
             remote.agreed = false;
         }
@@ -400,7 +408,7 @@ impl Claims {
             state.orphans.adopt(holder, remote.started, remote.limit, now);
         }
 
-        match state.others.iter_mut().find(|other| other.holder == *holder) {
+        match state.peer_claims.iter_mut().find(|other| other.holder == *holder) {
             Some(before) if before.seq > remote.seq => return None,
             Some(before) if before.seq == remote.seq => {
                 before.at = before.at.max(remote.at);
@@ -409,8 +417,8 @@ impl Claims {
             Some(before) => *before = remote.succeeding(before),
             None => {
                 // Most keys have one claim, and a push would make room for four.
-                state.others.reserve_exact(1);
-                state.others.push(remote);
+                state.peer_claims.reserve_exact(1);
+                state.peer_claims.push(remote);
             }
         }
 
@@ -437,7 +445,7 @@ impl Claims {
     /// still reach the receiver.
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
-            let open = state.others.iter().find(|remote| remote.holder == *holder && remote.is_open());
+            let open = state.peer_claims.iter().find(|remote| remote.holder == *holder && remote.is_open());
             if let Some(remote) = open.filter(|remote| remote.phase == ClaimPhase::Sending) {
                 state.orphans.adopt(holder, remote.started, remote.limit, now);
             }
@@ -464,7 +472,7 @@ impl Claims {
     pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
 
-        for remote in state.others.iter_mut().filter(|remote| remote.is_open()) {
+        for remote in state.peer_claims.iter_mut().filter(|remote| remote.is_open()) {
             remote.is_logged |= wrote(&remote.holder, remote.started);
             if remote.phase == ClaimPhase::Sending && !remote.is_logged {
                 remote.concurrent_count = log_count;
@@ -486,7 +494,7 @@ impl Claims {
             remote.phase == ClaimPhase::Sending && !remote.is_logged && remote.overdue_at() <= now
         };
 
-        let overdue = state.others.iter().filter(is_overdue);
+        let overdue = state.peer_claims.iter().filter(is_overdue);
         let renewed = overdue.map(|remote| (remote.at + CLAIM_AGE_MAX).min(remote.started + ATTEMPT_LIMIT));
         renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
     }
@@ -505,7 +513,7 @@ impl Claims {
                 && now < remote.at + ASK_UNREACHABLE_FOR
                 && !roster.live.contains(&remote.holder)
         };
-        state.others.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
+        state.peer_claims.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
     }
 
     /// Returns the peer whose claim for `key` is valid the longest, and the claim's phase. It is only for display.
@@ -515,7 +523,7 @@ impl Claims {
             remote.valid_until(log_count, now).map(|until| (until, remote.holder.clone(), remote.phase))
         };
         let (_, holder, phase) =
-            self.keys.get(&key)?.others.iter().filter_map(valid).max_by_key(|(until, ..)| *until)?;
+            self.keys.get(&key)?.peer_claims.iter().filter_map(valid).max_by_key(|(until, ..)| *until)?;
         Some((holder, phase))
     }
 
@@ -550,7 +558,7 @@ impl Claims {
     /// Drops expired claims and idle keys.
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, state| {
-            state.others.retain(|remote| remote.is_needed(now));
+            state.peer_claims.retain(|remote| remote.is_needed(now));
             // After a permanent failure, no delivery is left that would release this node's claim.
             state.own.take_if(|own| {
                 own.phase == ClaimPhase::Failing
@@ -563,7 +571,7 @@ impl Claims {
             }
 
             let is_idle = state.own.is_none() && state.refused_until.is_none() && state.waiting.is_none();
-            !is_idle || !state.others.is_empty() || !state.orphans.is_empty()
+            !is_idle || !state.peer_claims.is_empty() || !state.orphans.is_empty()
         });
         shrink!(self.keys);
     }

@@ -73,7 +73,7 @@ pub struct PeerClaim {
 #[derive(Debug, Default)]
 pub struct KeyState {
     pub own: Option<OwnClaim>,
-    pub others: Vec<PeerClaim>,
+    pub peer_claims: Vec<PeerClaim>,
     pub orphans: Orphans,
     /// Until when this node waits because a peer has answered its question with "no".
     pub refused_until: Option<Instant>,
@@ -214,14 +214,14 @@ impl KeyState {
         let comes_later =
             |remote: &PeerClaim| remote.phase == ClaimPhase::Asking && mine.is_some_and(|mine| remote.rank() > mine);
 
-        let valid = self.others.iter().filter(|remote| !comes_later(remote));
+        let valid = self.peer_claims.iter().filter(|remote| !comes_later(remote));
         let claim = valid.filter_map(|remote| remote.valid_until(log_count, now)).max();
         claim.max(self.refused_until.filter(|until| *until > now))
     }
 
     /// Returns the claims of the reachable peers that have failed to deliver the notification that is still due.
     pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
-        self.others.iter().filter(move |remote| {
+        self.peer_claims.iter().filter(move |remote| {
             remote.phase == ClaimPhase::Failing
                 && !remote.is_released(log_count)
                 && roster.live.contains(&remote.holder)
@@ -257,7 +257,7 @@ impl KeyState {
             return rank_of(self.own.as_ref().and_then(|own| own.failing), name);
         }
 
-        let remote = self.others.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
+        let remote = self.peer_claims.iter().find(|remote| &*remote.holder == name && !remote.is_released(log_count));
         remote.map_or(Rank::without_failures(name), |remote| Rank::new(remote.incumbent, remote.hand_overs, name))
     }
 }

@@ -46,12 +46,12 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn position(&self) -> Position;
 
     /// Returns what the peers have announced about their attempts for `key`.
-    fn outlook(&self, key: &LogKey, log_count: u64) -> Outlook;
+    fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts;
 
     /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`.
     /// `delay` is an extra wait for Alertmanagers, which applies only to the first attempt. A delayed delivery is woken
     /// early if a peer gives up its claim.
-    fn others(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> Others;
+    fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits;
 
     /// Asks all peers for permission to send. Completes when all have answered or timed out, and the records in their
     /// answers are merged.
@@ -111,7 +111,7 @@ pub struct PeerEnd {
 
 /// What the peers have announced about their attempts to send one notification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Outlook {
+pub struct PeerAttempts {
     /// Until when another process's report of a request in flight is valid; `None` if there is no valid report.
     pub in_flight_until: Option<Instant>,
     /// Until when resolutions are delayed because a request that its node abandoned may still arrive; `None` if there
@@ -161,7 +161,7 @@ pub struct PeerNames {
 
 /// How long this node has to wait for its peers before it may ask to send a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Others {
+pub struct PeerWaits {
     /// When the claim of a peer that is asking or sending expires, unless it is renewed; `None` if no claim is valid.
     pub claim_until: Option<Instant>,
     /// The earliest instant at which this node's position allows it to ask.
@@ -194,22 +194,22 @@ pub struct Question {
     /// configuration find the group.
     pub route: usize,
     pub group: Fingerprint,
-    pub seen: Option<Arc<LogEntry>>,
-    pub alerts: Vec<Mark>,
+    pub prior_entry: Option<Arc<LogEntry>>,
+    pub alerts: Vec<AlertSummary>,
     /// The claim's lease: how long the peers should assume that the request is in flight.
     pub limit: Duration,
 }
 
 /// A summary of one alert's state on this node, by which a peer finds out whether it has a newer state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub struct AlertSummary {
     pub alert: Fingerprint,
-    pub period: u64,
-    pub state: Life,
+    pub firing_number: u64,
+    pub state: SummaryStatus,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Life {
+pub enum SummaryStatus {
     Firing,
     /// The alert's `endsAt` passed without a new post.
     Expired,
@@ -217,13 +217,13 @@ pub enum Life {
     Ended,
 }
 
-impl Life {
+impl SummaryStatus {
     #[must_use]
     pub fn of(alert: &Alert, now: Time) -> Self {
         match alert.plain_phase(now) {
-            alert::Phase::Ended => Life::Ended,
-            alert::Phase::Expired => Life::Expired,
-            _ => Life::Firing,
+            alert::Phase::Ended => SummaryStatus::Ended,
+            alert::Phase::Expired => SummaryStatus::Expired,
+            _ => SummaryStatus::Firing,
         }
     }
 }
@@ -248,7 +248,7 @@ pub struct Failing {
     /// Whether the failure is permanent, so that this node does not try again before the next flush.
     pub permanent: bool,
     /// Whether the alerts were posted only to other nodes.
-    pub is_takeover: bool,
+    pub posted_elsewhere: bool,
     /// Whether the request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
     /// The timeout of the next attempt.
@@ -312,12 +312,12 @@ impl Neighbours for Alone {
         Position::default()
     }
 
-    fn outlook(&self, _: &LogKey, _: u64) -> Outlook {
-        Outlook::default()
+    fn peer_attempts(&self, _: &LogKey, _: u64) -> PeerAttempts {
+        PeerAttempts::default()
     }
 
-    fn others(&self, _: &LogKey, _: u64, base: Instant, _: Duration) -> Others {
-        Others { claim_until: None, turn: base }
+    fn peer_waits(&self, _: &LogKey, _: u64, base: Instant, _: Duration) -> PeerWaits {
+        PeerWaits { claim_until: None, turn: base }
     }
 
     fn ask(&self, _: Question) -> BoxFuture<'_, Answered> {

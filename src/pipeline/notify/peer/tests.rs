@@ -23,7 +23,7 @@ fn id() -> KeyId {
 
 fn roster(me: &str) -> Roster {
     let all = ["a", "b", "c"].map(Name::from).to_vec();
-    Roster { me: me.into(), live: all.clone(), ready: all, step: secs(2.0), patience: secs(15.0) }
+    Roster { me: me.into(), live: all.clone(), ready: all, step: secs(2.0), peer_timeout: secs(15.0) }
 }
 
 /// Returns a failure after which the next node may try at once.
@@ -32,7 +32,7 @@ fn failing(retry_at: Instant) -> Failing {
         retry_at,
         hand_over: HandOver::AtOnce,
         permanent: false,
-        is_takeover: false,
+        posted_elsewhere: false,
         given_up: false,
         limit: MINUTE,
         log_count: 0,
@@ -47,36 +47,36 @@ impl Three {
         Three(["a", "b", "c"].iter().map(|name| (roster(name), Claims::new(0))).collect())
     }
 
-    fn ask(&mut self, place: usize, now: Instant) -> Claim {
-        self.0[place].1.ask(id(), 0, MINUTE, now)
+    fn ask(&mut self, index: usize, now: Instant) -> Claim {
+        self.0[index].1.ask(id(), 0, MINUTE, now)
     }
 
-    fn answer(&mut self, place: usize, asker: &str, claim: &Claim, now: Instant) -> Reply {
-        let (roster, claims) = &mut self.0[place];
+    fn answer(&mut self, index: usize, asker: &str, claim: &Claim, now: Instant) -> Reply {
+        let (roster, claims) = &mut self.0[index];
         claims.answer(&asker.into(), claim, 0, roster, now)
     }
 
-    fn begin(&mut self, place: usize, now: Instant) -> bool {
-        let (roster, claims) = &mut self.0[place];
+    fn begin(&mut self, index: usize, now: Instant) -> bool {
+        let (roster, claims) = &mut self.0[index];
         claims.begin(id(), 0, roster, now)
     }
 
-    fn others(&mut self, place: usize, base: Instant, now: Instant) -> Others {
-        let (roster, claims) = &mut self.0[place];
-        claims.others(&key(), 0, base, roster, now)
+    fn peer_waits(&mut self, index: usize, base: Instant, now: Instant) -> PeerWaits {
+        let (roster, claims) = &mut self.0[index];
+        claims.peer_waits(&key(), 0, base, roster, now)
     }
 }
 
 #[test]
-fn turns_go_by_name_in_steps() {
+fn the_wait_grows_with_the_position_in_name_order() {
     let now = now();
     let mut three = Three::new();
-    let turns: Vec<_> = (0..3).map(|place| three.others(place, now, now).turn - now).collect();
+    let turns: Vec<_> = (0..3).map(|index| three.peer_waits(index, now, now).turn - now).collect();
     assert_eq!(turns, [secs(0.0), secs(2.0), secs(4.0)]);
 }
 
 #[test]
-fn of_two_that_ask_at_once_the_earlier_name_sends() {
+fn of_two_nodes_that_ask_at_once_the_one_with_the_earlier_name_sends() {
     let now = now();
     let mut three = Three::new();
     let a = three.ask(0, now);
@@ -108,14 +108,14 @@ fn turns_after_a_failure_count_from_one_moment_however_often_it_is_announced() {
     three.ask(1, now);
     let failed = three.0[1].1.fail(id(), failing(now), &roster("b"), now);
     three.0[2].1.receive(&"b".into(), &failed, Duration::ZERO, now);
-    let turn = three.others(2, now, now).turn;
+    let turn = three.peer_waits(2, now, now).turn;
 
     for second in 1..10 {
         let at = now + secs(f64::from(second));
         let question = three.0[2].1.ask(id(), 0, MINUTE, at);
         let reply = three.answer(1, "c", &question, at);
         three.0[2].1.receive(&"b".into(), &reply.own.unwrap(), Duration::ZERO, at);
-        assert_eq!(three.others(2, now, at).turn, turn, "the same moment, announced again");
+        assert_eq!(three.peer_waits(2, now, at).turn, turn, "the same moment, announced again");
     }
 }
 
@@ -138,7 +138,7 @@ fn a_relayed_question_of_a_later_node_does_not_block() {
 }
 
 #[test]
-fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_it_says_yes_again() {
+fn a_node_forwards_a_question_before_it_says_yes_to_a_second_asker() {
     let now = now();
     let mut three = Three::new();
     let rivals = |three: &mut Three, claim: &Claim, log_count| {
@@ -167,7 +167,7 @@ fn a_node_between_two_that_do_not_see_each_other_passes_the_question_on_before_i
 }
 
 #[test]
-fn a_sender_says_no_until_it_is_overdue() {
+fn a_sending_node_says_no_until_its_request_is_overdue() {
     let start = now();
     let mut three = Three::new();
     three.ask(0, start);
@@ -187,17 +187,17 @@ fn a_claim_expires_four_seconds_after_it_was_last_received() {
     let mut three = Three::new();
     let a = three.ask(0, start);
     three.answer(1, "a", &a, start);
-    assert_eq!(three.others(1, start, start).claim_until, Some(start + secs(4.0)));
+    assert_eq!(three.peer_waits(1, start, start).claim_until, Some(start + secs(4.0)));
 
     assert!(three.begin(0, start));
     let renewal = three.0[0].1.renewals(start + secs(1.0))[0];
     three.0[1].1.receive(&"a".into(), &renewal, Duration::ZERO, start + secs(1.0));
-    assert_eq!(three.others(1, start, start + secs(2.0)).claim_until, Some(start + secs(5.0)));
-    assert_eq!(three.others(1, start, start + secs(5.0)).claim_until, None);
+    assert_eq!(three.peer_waits(1, start, start + secs(2.0)).claim_until, Some(start + secs(5.0)));
+    assert_eq!(three.peer_waits(1, start, start + secs(5.0)).claim_until, None);
 
     // A relayed claim keeps its age.
     three.0[2].1.receive(&"a".into(), &renewal, secs(3.5), start + secs(4.5));
-    assert_eq!(three.others(2, start, start + secs(4.5)).claim_until, Some(start + secs(5.0)));
+    assert_eq!(three.peer_waits(2, start, start + secs(4.5)).claim_until, Some(start + secs(5.0)));
 }
 
 #[test]
@@ -208,8 +208,8 @@ fn the_log_entry_releases_the_claim() {
     three.answer(1, "a", &a, now);
 
     let (roster, claims) = &mut three.0[1];
-    assert!(claims.others(&key(), 0, now, roster, now).claim_until.is_some());
-    assert!(claims.others(&key(), 1, now, roster, now).claim_until.is_none());
+    assert!(claims.peer_waits(&key(), 0, now, roster, now).claim_until.is_some());
+    assert!(claims.peer_waits(&key(), 1, now, roster, now).claim_until.is_none());
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn an_old_claim_does_not_overtake_a_newer_one() {
 
     three.0[1].1.receive(&"a".into(), &dropped, Duration::ZERO, now);
     three.0[1].1.receive(&"a".into(), &asking, Duration::ZERO, now);
-    assert_eq!(three.others(1, now, now).claim_until, None);
+    assert_eq!(three.peer_waits(1, now, now).claim_until, None);
 }
 
 #[test]
@@ -233,39 +233,39 @@ fn an_incumbent_retries_and_others_wait_for_its_retry() {
     let failing = Failing { hand_over: HandOver::AfterRetries, ..failing(now + secs(5.0)) };
     let claim = three.0[1].1.fail(id(), failing, &roster("b"), now);
     three.0[0].1.receive(&"b".into(), &claim, Duration::ZERO, now);
-    assert_eq!(three.others(0, now, now).turn, now + secs(7.0));
-    assert_eq!(three.others(1, now + secs(5.0), now).turn, now + secs(5.0));
+    assert_eq!(three.peer_waits(0, now, now).turn, now + secs(7.0));
+    assert_eq!(three.peer_waits(1, now + secs(5.0), now).turn, now + secs(5.0));
 
     // While b is unreachable, it delays no other node.
     three.0[0].0.live.retain(|name| &**name != "b");
     three.0[0].0.ready.retain(|name| &**name != "b");
-    assert_eq!(three.others(0, now, now).turn, now);
+    assert_eq!(three.peer_waits(0, now, now).turn, now);
 }
 
 #[test]
 fn a_node_that_is_starting_has_no_turn() {
     let now = now();
     let mut three = Three::new();
-    assert_eq!(three.others(2, now, now).turn, now + secs(4.0));
+    assert_eq!(three.peer_waits(2, now, now).turn, now + secs(4.0));
     three.0[2].0.ready.remove(0);
-    assert_eq!(three.others(2, now, now).turn, now + secs(2.0));
+    assert_eq!(three.peer_waits(2, now, now).turn, now + secs(2.0));
 }
 
 #[test]
-fn what_is_handed_over_goes_to_the_next_at_once_and_takes_the_longer_limit_along() {
+fn after_a_hand_over_the_next_node_tries_at_once_with_the_longer_timeout() {
     let now = now();
     let mut three = Three::new();
-    three.others(1, now, now);
+    three.peer_waits(1, now, now);
     let asking = three.ask(0, now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &asking, Duration::ZERO, now), None);
-    assert!(three.others(1, now, now).claim_until.is_some());
+    assert!(three.peer_waits(1, now, now).claim_until.is_some());
 
     let failing = Failing { limit: 2 * MINUTE, ..failing(now + secs(9.0)) };
     let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
     assert_eq!(three.0[1].1.receive(&"a".into(), &claim, Duration::ZERO, now), Some(key()), "it waited and is woken");
-    assert_eq!(three.others(1, now, now), Others { claim_until: None, turn: now });
+    assert_eq!(three.peer_waits(1, now, now), PeerWaits { claim_until: None, turn: now });
     assert_eq!(three.0[1].1.limit(id()), Some(2 * MINUTE));
-    assert!(three.others(0, now, now).turn >= failing.retry_at, "the node that failed waits for its back-off");
+    assert!(three.peer_waits(0, now, now).turn >= failing.retry_at, "the node that failed waits for its back-off");
 }
 
 #[test]
@@ -283,7 +283,7 @@ fn an_unreachable_holder_is_asked_for_a_minute() {
 }
 
 #[test]
-fn what_a_dead_node_sent_may_arrive_for_a_minute() {
+fn a_dead_nodes_request_counts_as_orphaned_for_a_minute() {
     let now = now();
     let mut three = Three::new();
     let a = three.ask(0, now);
@@ -313,7 +313,7 @@ fn what_a_dead_node_sent_may_arrive_for_a_minute() {
 }
 
 #[test]
-fn what_the_log_has_of_a_dead_node_is_not_in_flight() {
+fn a_dead_nodes_logged_request_is_not_orphaned() {
     let now = now();
     let mut three = Three::new();
     let a = three.ask(0, now);
@@ -354,18 +354,18 @@ fn a_claim_outlasts_a_concurrent_senders_log_entry() {
     let (roster, a) = &mut three.0[0];
     a.receive(&"b".into(), &sends[0], Duration::ZERO, at);
     a.note_logged(id(), 1, |holder, _| holder == "c");
-    assert!(a.others(&key(), 1, at, roster, at).claim_until.is_some());
+    assert!(a.peer_waits(&key(), 1, at, roster, at).claim_until.is_some());
 
     // The claim is also valid on a node that receives it only now.
     three.0[1].1.note_logged(id(), 1, |holder, _| holder == "c");
     let sends = three.0[1].1.renewals(at);
     let (roster, c) = &mut three.0[2];
     c.receive(&"b".into(), &sends[0], Duration::ZERO, at);
-    assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
+    assert!(c.peer_waits(&key(), 1, at, roster, at).claim_until.is_some());
 
     // Only the log entry of b's own notification releases b's claim.
     c.note_logged(id(), 2, |holder, _| holder == "b");
-    assert!(c.others(&key(), 2, at, roster, at).claim_until.is_none());
+    assert!(c.peer_waits(&key(), 2, at, roster, at).claim_until.is_none());
 }
 
 /// A third node relays the claim of a request that began before the log's newest entry, and is still in flight.
@@ -382,7 +382,7 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
     c.note_logged(id(), 1, |holder, _| holder == "a");
     c.receive_relayed(&"b".into(), &"c".into(), &sends[0], secs(1.0), at);
     c.note_logged(id(), 1, |holder, _| holder == "a");
-    assert!(c.others(&key(), 1, at, roster, at).claim_until.is_some());
+    assert!(c.peer_waits(&key(), 1, at, roster, at).claim_until.is_some());
 
     // The relayed claim has the newer `log_count`, so the same log entry does not release it.
     let asks = three.0[0].1.ask(id(), 1, MINUTE, at);
@@ -394,7 +394,7 @@ fn a_relayed_claim_outlasts_a_concurrent_senders_log_entry() {
 }
 
 #[test]
-fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
+fn a_cancelled_request_is_orphaned_and_a_failed_one_is_not() {
     for given_up in [true, false] {
         let now = now();
         let mut three = Three::new();
@@ -423,13 +423,13 @@ fn a_request_that_was_given_up_may_arrive_and_one_that_failed_does_not() {
 }
 
 #[test]
-fn a_no_counts_even_if_its_claim_is_not_valid() {
+fn a_no_without_a_valid_claim_still_blocks_sending_for_a_second() {
     let now = now();
     let mut three = Three::new();
     three.ask(1, now);
     three.0[1].1.refused(id(), now);
     assert!(!three.begin(1, now));
-    assert_eq!(three.others(1, now, now).claim_until, Some(now + secs(1.0)));
+    assert_eq!(three.peer_waits(1, now, now).claim_until, Some(now + secs(1.0)));
 }
 
 #[test]
@@ -442,7 +442,7 @@ fn a_node_that_was_paused_while_asking_does_not_send() {
 }
 
 #[test]
-fn nothing_is_kept_for_ever() {
+fn a_sweep_drops_released_and_expired_claims() {
     let now = now();
     let mut three = Three::new();
     let a = three.ask(0, now);
@@ -459,7 +459,7 @@ fn nothing_is_kept_for_ever() {
 fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
     let now = now();
     let mut three = Three::new();
-    assert!(three.others(1, now, now).turn > now, "before any claim for the key was received");
+    assert!(three.peer_waits(1, now, now).turn > now, "before any claim for the key was received");
     three.0[1].1.step_back(id(), now);
     three.0[1].1.sweep(now + secs(1.0));
 
@@ -469,23 +469,23 @@ fn a_node_that_waits_for_its_turn_is_woken_when_the_one_before_fails() {
 }
 
 /// Lets node `index` fail with an error response at `now`, with a retry 5 s later. The other nodes receive its claim.
-fn refuse(three: &mut Three, place: usize, permanent: bool, now: Instant) -> Claim {
+fn refuse(three: &mut Three, index: usize, permanent: bool, now: Instant) -> Claim {
     let hand_over = if permanent { HandOver::InTurn } else { HandOver::AfterRetries };
     let failing = Failing { hand_over, permanent, ..failing(now + secs(5.0)) };
 
-    three.ask(place, now);
-    let (roster, claims) = &mut three.0[place];
+    three.ask(index, now);
+    let (roster, claims) = &mut three.0[index];
     let name = roster.me.clone();
     let claim = claims.fail(id(), failing, roster, now);
 
-    for other in (0..3).filter(|other| *other != place) {
+    for other in (0..3).filter(|other| *other != index) {
         three.0[other].1.receive(&name, &claim, Duration::ZERO, now);
     }
     claim
 }
 
 #[test]
-fn the_time_of_its_first_request_counts_towards_the_patience_with_a_refused_node() {
+fn the_duration_of_a_refused_nodes_first_request_counts_towards_the_peer_timeout() {
     for (took, hands_over) in [(14.0, false), (15.0, true)] {
         let now = now();
         let mut three = Three::new();
@@ -505,24 +505,24 @@ fn a_node_that_is_refused_three_times_lets_the_others_try() {
     let mut three = Three::new();
     assert!(refuse(&mut three, 0, false, now).incumbent);
     assert!(refuse(&mut three, 0, false, now).incumbent);
-    assert_eq!(three.others(1, now, now).turn, now + secs(7.0), "they stand back at first");
+    assert_eq!(three.peer_waits(1, now, now).turn, now + secs(7.0), "they stand back at first");
 
     assert!(!refuse(&mut three, 0, false, now).incumbent);
-    assert_eq!(three.others(1, now, now).turn, now);
+    assert_eq!(three.peer_waits(1, now, now).turn, now);
 
     let later = now + secs(0.1);
     refuse(&mut three, 1, false, later);
-    assert_eq!(three.others(2, now, later).turn, later, "one attempt each");
+    assert_eq!(three.peer_waits(2, now, later).turn, later, "one attempt each");
 
     refuse(&mut three, 2, false, later);
     // All have failed, so the receiver itself is down. The nodes take turns, with one attempt after each backoff.
-    assert_eq!(three.others(0, now, later).turn, later + secs(5.0));
-    assert_eq!(three.others(1, now, later).turn, later + secs(7.0));
+    assert_eq!(three.peer_waits(0, now, later).turn, later + secs(5.0));
+    assert_eq!(three.peer_waits(1, now, later).turn, later + secs(7.0));
 
     let round = later + secs(5.0);
     refuse(&mut three, 0, false, round);
-    assert_eq!(three.others(1, now, round).turn, round + secs(5.0));
-    assert_eq!(three.others(0, now, round).turn, round + secs(9.0));
+    assert_eq!(three.peer_waits(1, now, round).turn, round + secs(5.0));
+    assert_eq!(three.peer_waits(0, now, round).turn, round + secs(9.0));
 }
 
 #[test]
@@ -539,12 +539,12 @@ fn what_is_refused_permanently_is_tried_by_each_node_in_turn() {
     let mut three = Three::new();
 
     for flush in [first, first + secs(20.0)] {
-        for place in 0..3 {
-            let turn = flush + secs(5.0 * place as f64);
-            assert_eq!(three.others(place, flush, turn).turn, turn, "node {place}");
-            refuse(&mut three, place, true, turn);
+        for index in 0..3 {
+            let turn = flush + secs(5.0 * index as f64);
+            assert_eq!(three.peer_waits(index, flush, turn).turn, turn, "node {index}");
+            refuse(&mut three, index, true, turn);
         }
-        assert!(three.others(0, flush, flush).turn > flush);
+        assert!(three.peer_waits(0, flush, flush).turn > flush);
     }
 }
 
@@ -580,7 +580,7 @@ fn a_permanent_refusal_is_forgotten_although_nothing_releases_it() {
 fn a_wait_whose_delivery_is_gone_is_forgotten() {
     let now = now();
     let mut three = Three::new();
-    let turn = three.others(1, now + secs(600.0), now).turn;
+    let turn = three.peer_waits(1, now + secs(600.0), now).turn;
     let claims = &mut three.0[1].1;
     claims.sweep(turn);
     assert_eq!(claims.len(), 1, "however long the wait is");
@@ -605,19 +605,23 @@ fn claims_beyond_the_limit_are_ignored_and_counted() {
 }
 
 #[test]
-fn only_a_live_node_that_got_the_post_and_retries_keeps_its_message() {
-    for (permanent, is_takeover, keeps) in [(false, false, true), (true, false, false), (false, true, false)] {
+fn peers_wait_only_for_a_live_node_that_got_the_post_and_retries() {
+    for (permanent, posted_elsewhere, keeps) in [(false, false, true), (true, false, false), (false, true, false)] {
         let now = now();
         let mut three = Three::new();
-        let failing = Failing { permanent, is_takeover, ..failing(now) };
+        let failing = Failing { permanent, posted_elsewhere, ..failing(now) };
         let claim = three.0[0].1.fail(id(), failing, &roster("a"), now);
 
         let (roster, claims) = &mut three.0[1];
         claims.receive(&"a".into(), &claim, Duration::ZERO, now);
-        assert_eq!(claims.outlook(id(), 0, roster, now + MINUTE).retried_until.is_some(), keeps);
-        assert_eq!(claims.outlook(id(), 0, roster, now + 2 * MINUTE).retried_until, None, "it has stopped retrying");
+        assert_eq!(claims.peer_attempts(id(), 0, roster, now + MINUTE).retried_until.is_some(), keeps);
+        assert_eq!(
+            claims.peer_attempts(id(), 0, roster, now + 2 * MINUTE).retried_until,
+            None,
+            "it has stopped retrying"
+        );
 
         roster.live.remove(0);
-        assert_eq!(claims.outlook(id(), 0, roster, now).retried_until, None, "it is dead");
+        assert_eq!(claims.peer_attempts(id(), 0, roster, now).retried_until, None, "it is dead");
     }
 }

@@ -8,9 +8,9 @@ use crate::{
     alert::{Alert, Entry, Fingerprint, Labels, Posted, Source, severity::Level},
     base::{clock::Time, durations::END_DUE_MAX},
     pipeline::{
-        delivery::missed::Missed,
-        dispatch::fates::{Fate, Fates},
-        on_call::alarm_post::{ALARM_LIFE, ALARM_REFRESH, post},
+        delivery::missed::FailedFirstAttempt,
+        dispatch::fates::{UndeliveredLookup, UndeliveredStatus},
+        on_call::alarm_post::{ALARM_LIFETIME, ALARM_REFRESH, post},
         routing::watches::Watched,
     },
     state::alert_store::Alerts,
@@ -43,13 +43,13 @@ pub struct Alarm {
     /// The lowest severity among the `listed` alerts, or `None` if none of them is in the store.
     lowest: Option<Level>,
     ends_at: Time,
-    is_stored: bool,
+    only_on_disk: bool,
 }
 
 impl Alarm {
     /// Parses the `NotificationUndelivered` alert in `entry`. Returns `None` if its description lists no alert, which
     /// means that Carillon did not raise it.
-    pub fn read(entry: &Entry, alerts: &Alerts, fates: &Fates<'_>) -> Option<Alarm> {
+    pub fn read(entry: &Entry, alerts: &Alerts, lookup: &UndeliveredLookup<'_>) -> Option<Alarm> {
         let alert = entry.alert();
         let ends_at = alert.ends_at?;
         let listed: Vec<Fingerprint> = text::listed(&alert.annotations).collect();
@@ -58,12 +58,12 @@ impl Alarm {
         }
 
         Some(Alarm {
-            is_open: !alert.explicit && fates.now - ends_at < RESUMED_WITHIN,
-            is_reported: fates.is_reported(&alert) || fates.now - alert.starts_at > END_DUE_MAX,
+            is_open: !alert.explicit && lookup.now - ends_at < RESUMED_WITHIN,
+            is_reported: lookup.is_reported(&alert) || lookup.now - alert.starts_at > END_DUE_MAX,
             has_unlisted: text::has_unlisted(&alert.annotations),
             is_needed: false,
             collected: 0,
-            is_stored: entry.source() == Source::Disk,
+            only_on_disk: entry.source() == Source::Disk,
             lowest: listed.iter().filter_map(|alert| alerts.get(*alert)).map(|entry| level(&entry)).max(),
             listed,
             ends_at,
@@ -73,37 +73,37 @@ impl Alarm {
 
     /// Whether this alarm already reports the undelivered firing in `failure`, so that no further alarm is needed for
     /// it.
-    pub fn covers(&self, missed: &Missed, fate: Fate, now: Time) -> bool {
-        if !self.counts(missed) && !self.listed.contains(&missed.entry.fingerprint()) {
+    pub fn covers(&self, failure: &FailedFirstAttempt, status: UndeliveredStatus, now: Time) -> bool {
+        if !self.counts(failure) && !self.listed.contains(&failure.entry.fingerprint()) {
             return false;
         }
 
         let has_just_ended = now - self.ends_at < REASON_FOLLOWS_WITHIN;
-        self.is_open || (missed.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(fate)))
+        self.is_open || (failure.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(status)))
     }
 
     /// Whether the firing in `failure` counts as one of the alarm's unlisted alerts. It does if it would have been
     /// among them, had its failure been known when the alarm was raised.
     ///
     /// This has to be inferred, because a complete list of a storm's alerts would be unbounded.
-    fn counts(&self, missed: &Missed) -> bool {
+    fn counts(&self, failure: &FailedFirstAttempt) -> bool {
         self.has_unlisted
-            && missed.due_at <= self.alert.accepted_at
-            && Some(level(&missed.entry)) >= self.lowest
-            && (text::is_mixed(self.title(), &self.alert.annotations) || self.title() == text::title(&[missed]))
+            && failure.due_at <= self.alert.accepted_at
+            && Some(level(&failure.entry)) >= self.lowest
+            && (text::is_mixed(self.title(), &self.alert.annotations) || self.title() == text::title(&[failure]))
     }
 
     fn title(&self) -> &str {
         self.alert.labels.get(text::ALERT_LABEL).unwrap_or_default()
     }
 
-    pub fn is_needed_for(&self, fate: Fate) -> bool {
-        match fate {
-            Fate::Waiting => true,
+    pub fn is_needed_for(&self, status: UndeliveredStatus) -> bool {
+        match status {
+            UndeliveredStatus::Waiting => true,
             // The alarm fires until the log shows that it was notified. Otherwise it would end within its own
             // `group_wait`.
-            Fate::Over => !self.is_reported,
-            Fate::Settled => false,
+            UndeliveredStatus::Over => !self.is_reported,
+            UndeliveredStatus::Cleared => false,
         }
     }
 
@@ -117,38 +117,45 @@ impl Alarm {
     /// Returns the post that updates this alarm, or `None` if none is needed now. The post resolves the alarm if no
     /// alert needs it. Otherwise it refreshes the alarm, and drops the alerts that were delivered or muted from its
     /// description.
-    pub fn next_post(&self, watched: &Watched, alerts: &Alerts, fates: &Fates<'_>) -> Option<Posted<'static>> {
+    pub fn next_post(
+        &self,
+        watched: &Watched,
+        alerts: &Alerts,
+        lookup: &UndeliveredLookup<'_>,
+    ) -> Option<Posted<'static>> {
         let Alert { labels, annotations, generator_url, starts_at, .. } = &self.alert;
         let post = |annotations: &Labels, ends_at| post(labels, annotations, generator_url, *starts_at, ends_at);
         if !self.is_open {
             // A resolution from disk is notified only once its sender repeats it, and here the sender is this node.
-            return (self.is_stored && self.alert.explicit).then(|| post(annotations, self.ends_at));
+            return (self.only_on_disk && self.alert.explicit).then(|| post(annotations, self.ends_at));
         }
 
         let mut is_needed = self.is_needed;
-        let mut settled = Vec::new();
+        let mut cleared = Vec::new();
         for alert in &self.listed {
-            let fate = alerts.get(*alert).map_or(Fate::Over, |entry| fates.of(&entry, watched, *starts_at));
-            is_needed |= self.is_needed_for(fate);
-            if fate == Fate::Settled {
-                settled.push(*alert);
+            let status = alerts
+                .get(*alert)
+                .map_or(UndeliveredStatus::Over, |entry| lookup.status_of(&entry, watched, *starts_at));
+            is_needed |= self.is_needed_for(status);
+            if status == UndeliveredStatus::Cleared {
+                cleared.push(*alert);
             }
         }
 
         // An alarm whose listed alerts are all cleared would mislead. A node that knows of unlisted ones resolves it,
         // and raises a new one.
-        let lists_none = settled.len() == self.listed.len();
+        let lists_none = cleared.len() == self.listed.len();
         let is_replaced = lists_none && self.is_needed && !self.is_reported;
 
-        if !is_needed || is_replaced || fates.timers(labels).is_none() {
-            return Some(post(annotations, fates.now.max(*starts_at)));
+        if !is_needed || is_replaced || lookup.timers(labels).is_none() {
+            return Some(post(annotations, lookup.now.max(*starts_at)));
         }
-        if !settled.is_empty() && !lists_none {
-            return Some(post(&text::without(annotations, &settled), fates.now + ALARM_LIFE));
+        if !cleared.is_empty() && !lists_none {
+            return Some(post(&text::without(annotations, &cleared), lookup.now + ALARM_LIFETIME));
         }
 
-        let is_due = self.is_stored || self.ends_at - fates.now <= ALARM_LIFE - ALARM_REFRESH;
-        is_due.then(|| post(annotations, fates.now + ALARM_LIFE))
+        let is_due = self.only_on_disk || self.ends_at - lookup.now <= ALARM_LIFETIME - ALARM_REFRESH;
+        is_due.then(|| post(annotations, lookup.now + ALARM_LIFETIME))
     }
 }
 

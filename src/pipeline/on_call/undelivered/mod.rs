@@ -20,13 +20,13 @@ use std::{
 
 use tokio::time::{Instant, sleep_until};
 
-use self::{alarm::Alarm, raising::Raising, text::ALERT_LABEL};
+use self::{alarm::Alarm, raising::AlarmRaiser, text::ALERT_LABEL};
 use crate::{
     alert::{Fingerprint, Posted, own::is_undelivered_alarm},
     base::clock::{Clock, Time},
     pipeline::{
-        delivery::missed::Missed,
-        dispatch::fates::{Fate, Fates},
+        delivery::missed::FailedFirstAttempt,
+        dispatch::fates::{UndeliveredLookup, UndeliveredStatus},
         intake::Intake,
         notify::Peer,
         routing::watches::Watched,
@@ -49,7 +49,7 @@ pub(super) struct WatchParts<'a> {
 
 /// Raises, refreshes and resolves `NotificationUndelivered` alerts (alarms), and keeps its state between those sweeps.
 #[derive(Default)]
-pub(super) struct Watch {
+pub(super) struct UndeliveredWatcher {
     failed: BTreeMap<Watched, FailedFirings>,
     alarms: Vec<Fingerprint>,
     /// The dispatcher's `change_count` when the store was last searched for `alarms`. The search is repeated only after
@@ -61,7 +61,7 @@ pub(super) struct Watch {
 type FailedFirings = BTreeMap<Fingerprint, FailedFiring>;
 
 struct FailedFiring {
-    missed: Missed,
+    failure: FailedFirstAttempt,
     /// Whether the alert is over and has been reported. It is still remembered, because its retries go on and may
     /// outlast its alarm.
     is_done: bool,
@@ -69,7 +69,7 @@ struct FailedFiring {
     is_collected: bool,
 }
 
-impl Watch {
+impl UndeliveredWatcher {
     /// Checks for undelivered alerts every few seconds, and returns when the next check would be after `end`. Returns
     /// at once if there is no fallback route, no alarm and no failure.
     pub async fn sweep_until(&mut self, end: Instant, parts: &WatchParts<'_>) {
@@ -88,10 +88,10 @@ impl Watch {
 
     fn sweep(&mut self, parts: &WatchParts<'_>) {
         let now = parts.clock.now();
-        let fates = parts.intake.dispatcher.fates(now);
-        self.take_failures(parts, &fates);
+        let lookup = parts.intake.dispatcher.undelivered_lookup(now);
+        self.take_failures(parts, &lookup);
 
-        let mut alarms = self.read_alarms(parts.intake, &fates);
+        let mut alarms = self.read_alarms(parts.intake, &lookup);
         for watched in self.failed.keys() {
             alarms.entry(watched.clone()).or_default();
         }
@@ -99,10 +99,10 @@ impl Watch {
         let mut posts = Vec::new();
         for (watched, mut alarms) in alarms {
             let failed = self.failed.entry(watched.clone()).or_default();
-            posts.extend(parts.posts(&watched, failed, &mut alarms, &fates));
+            posts.extend(parts.posts(&watched, failed, &mut alarms, &lookup));
         }
         self.failed.retain(|_, failed| !failed.is_empty());
-        drop(fates);
+        drop(lookup);
 
         if !posts.is_empty() {
             // `accept` itself counts and logs any post that it refuses.
@@ -110,31 +110,32 @@ impl Watch {
         }
     }
 
-    fn take_failures(&mut self, parts: &WatchParts<'_>, fates: &Fates<'_>) {
-        let is_over = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| !one.may_fire(fates.now));
-        let fires = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| one.may_fire(fates.now));
+    fn take_failures(&mut self, parts: &WatchParts<'_>, lookup: &UndeliveredLookup<'_>) {
+        let is_over =
+            |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| !one.may_fire(lookup.now));
+        let fires = |alert: &Fingerprint| parts.intake.alerts.get(*alert).is_some_and(|one| one.may_fire(lookup.now));
         for failed in self.failed.values_mut() {
             failed.retain(|alert, firing| !firing.is_done || is_over(alert));
             // A garbage-collected alert that fires again needs an alarm of its own.
             failed.retain(|alert, firing| !firing.is_collected || !fires(alert));
         }
 
-        for (watched, new) in parts.intake.dispatcher.take_missed() {
+        for (watched, new) in parts.intake.dispatcher.take_failed_first_attempts() {
             let failed = self.failed.entry(watched).or_default();
-            for (alert, mut missed) in new {
+            for (alert, mut failure) in new {
                 // This node does not know when an alert from before its start was first due.
-                let accepted_at = missed.entry.lock().accepted_at;
+                let accepted_at = failure.entry.lock().accepted_at;
                 if accepted_at < parts.started_at {
-                    missed.due_at = accepted_at;
+                    failure.due_at = accepted_at;
                 }
-                failed.entry(alert).or_insert(FailedFiring { missed, is_done: false, is_collected: false });
+                failed.entry(alert).or_insert(FailedFiring { failure, is_done: false, is_collected: false });
             }
         }
     }
 
     /// Reads the `NotificationUndelivered` alerts from the store, grouped by the integration that they report on. The
     /// oldest come first in each list.
-    fn read_alarms(&mut self, intake: &Intake, fates: &Fates<'_>) -> BTreeMap<Watched, Vec<Alarm>> {
+    fn read_alarms(&mut self, intake: &Intake, lookup: &UndeliveredLookup<'_>) -> BTreeMap<Watched, Vec<Alarm>> {
         let changes = intake.dispatcher.change_count();
         if self.searched_at.replace(changes) != Some(changes) {
             let mut found = intake.alerts.snapshot();
@@ -146,7 +147,7 @@ impl Watch {
         let mut alarms: BTreeMap<Watched, Vec<Alarm>> = BTreeMap::new();
         for entry in self.alarms.iter().filter_map(|alarm| intake.alerts.get(*alarm)) {
             if let Some((watched, alarm)) =
-                Watched::of_alarm(entry.labels()).zip(Alarm::read(&entry, &intake.alerts, fates))
+                Watched::of_alarm(entry.labels()).zip(Alarm::read(&entry, &intake.alerts, lookup))
             {
                 alarms.entry(watched).or_default().push(alarm);
             }
@@ -187,8 +188,8 @@ impl WatchParts<'_> {
     /// that swept together might divide the alerts differently, and raise different alarms for them.
     fn next_turn(&self) -> Instant {
         let position = self.peer.position();
-        let place = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
-        let offset = INTERVAL_MS * place / (u128::from(position.others) + 1);
+        let index = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
+        let offset = INTERVAL_MS * index / (u128::from(position.others) + 1);
 
         let now = u128::try_from(self.clock.now().timestamp_millis()).unwrap_or(0);
         let left = INTERVAL_MS - now.saturating_sub(offset) % INTERVAL_MS;
@@ -202,13 +203,13 @@ impl WatchParts<'_> {
         watched: &Watched,
         failed: &mut FailedFirings,
         alarms: &mut [Alarm],
-        fates: &Fates<'_>,
+        lookup: &UndeliveredLookup<'_>,
     ) -> Vec<Posted<'static>> {
         let alerts = &self.intake.alerts;
         let is_full = alarms.iter().filter(|alarm| alarm.is_open).count() >= OPEN_ALARMS_MAX;
-        let uncovered = self.find_uncovered(watched, failed, alarms, fates);
+        let uncovered = self.find_uncovered(watched, failed, alarms, lookup);
 
-        let mut posts: Vec<_> = alarms.iter().filter_map(|alarm| alarm.next_post(watched, alerts, fates)).collect();
+        let mut posts: Vec<_> = alarms.iter().filter_map(|alarm| alarm.next_post(watched, alerts, lookup)).collect();
         if uncovered.is_empty() {
             return posts;
         }
@@ -218,9 +219,9 @@ impl WatchParts<'_> {
             failed.retain(|alert, _| alerts.get(*alert).is_some());
         } else {
             let has_peers = self.peer.position().others > 0;
-            let raising = Raising { watched, alarms, fates, has_peers, external_url: self.external_url };
+            let raiser = AlarmRaiser { watched, alarms, lookup, has_peers, external_url: self.external_url };
             let firings = uncovered.iter().filter_map(|alert| failed.get(alert));
-            posts.extend(raising.posts(firings.map(|firing| &firing.missed).collect()));
+            posts.extend(raiser.posts(firings.map(|firing| &firing.failure).collect()));
         }
         posts
     }
@@ -232,23 +233,23 @@ impl WatchParts<'_> {
         watched: &Watched,
         failed: &mut FailedFirings,
         alarms: &mut [Alarm],
-        fates: &Fates<'_>,
+        lookup: &UndeliveredLookup<'_>,
     ) -> Vec<Fingerprint> {
         let mut uncovered = Vec::new();
-        failed.retain(|alert, FailedFiring { missed, is_done, is_collected }| {
+        failed.retain(|alert, FailedFiring { failure, is_done, is_collected }| {
             if *is_done {
                 return true;
             }
 
-            let stored = self.intake.alerts.get(*alert);
-            let fate = fates.of(stored.as_ref().unwrap_or(&missed.entry), watched, missed.failed_at);
-            if fate == Fate::Settled {
+            let in_store = self.intake.alerts.get(*alert);
+            let status = lookup.status_of(in_store.as_ref().unwrap_or(&failure.entry), watched, failure.failed_at);
+            if status == UndeliveredStatus::Cleared {
                 return false;
             }
 
-            if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(missed, fate, fates.now)) {
-                *is_done = !alarm.is_needed_for(fate);
-                if alarm.is_open && (*is_collected || stored.is_none()) {
+            if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(failure, status, lookup.now)) {
+                *is_done = !alarm.is_needed_for(status);
+                if alarm.is_open && (*is_collected || in_store.is_none()) {
                     // Only some garbage-collected alerts are remembered, so they must not cause the replacement of an
                     // alarm that stands for all of them.
                     *is_collected = true;
@@ -259,7 +260,7 @@ impl WatchParts<'_> {
                 return true;
             }
 
-            let has_fallback = fates.timers(&watched.alarm_labels(&[(ALERT_LABEL, missed.entry.name())])).is_some();
+            let has_fallback = lookup.timers(&watched.alarm_labels(&[(ALERT_LABEL, failure.entry.name())])).is_some();
             if has_fallback {
                 uncovered.push(*alert);
             }

@@ -13,9 +13,9 @@ use super::{
 use crate::{
     alert::{Labels, Posted, own::UNDELIVERED_ID},
     pipeline::{
-        delivery::missed::Missed,
-        dispatch::fates::{AlarmTimers, Fates},
-        on_call::alarm_post::{ALARM_LIFE, post},
+        delivery::missed::FailedFirstAttempt,
+        dispatch::fates::{AlarmTimers, UndeliveredLookup},
+        on_call::alarm_post::{ALARM_LIFETIME, post},
         routing::watches::Watched,
     },
 };
@@ -25,68 +25,68 @@ use crate::{
 const SINGLE_ALARMS_MAX: usize = 4;
 const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
 /// The time after a failure by which the next node has tried a refused notification too, with the default peer timeout.
-const TAKEOVER: Duration = Duration::from_secs(20);
+const TAKEOVER_TIME: Duration = Duration::from_secs(20);
 /// The minimum wait after a failure before an alarm is raised. By then all groups of one flush have failed, so that the
 /// alarm can list the most severe alerts of them all.
-const GATHERED: Duration = Duration::from_secs(1);
+const GATHER_TIME: Duration = Duration::from_secs(1);
 /// How much later than `group_wait` after the failure an alarm may be sent.
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 
 /// Builds the new alarms for one watched integration.
-pub struct Raising<'a> {
+pub struct AlarmRaiser<'a> {
     pub watched: &'a Watched,
     /// The alarms already raised for `watched`.
     pub alarms: &'a [Alarm],
-    pub fates: &'a Fates<'a>,
+    pub lookup: &'a UndeliveredLookup<'a>,
     pub has_peers: bool,
     pub external_url: &'a str,
 }
 
-impl Raising<'_> {
+impl AlarmRaiser<'_> {
     /// Returns the posts that raise alarms for the `uncovered` firings: one alarm for each alert name, or a single one
     /// if that would make too many. Each alarm lists its most severe alert first.
-    pub fn posts(&self, mut uncovered: Vec<&Missed>) -> Vec<Posted<'static>> {
+    pub fn posts(&self, mut uncovered: Vec<&FailedFirstAttempt>) -> Vec<Posted<'static>> {
         sort_for_listing(&mut uncovered);
-        let mut by_name: BTreeMap<&str, Vec<&Missed>> = BTreeMap::new();
-        for missed in &uncovered {
-            by_name.entry(missed.entry.name()).or_default().push(missed);
+        let mut by_name: BTreeMap<&str, Vec<&FailedFirstAttempt>> = BTreeMap::new();
+        for failure in &uncovered {
+            by_name.entry(failure.entry.name()).or_default().push(failure);
         }
 
-        let room = self.room();
-        if by_name.len() <= room {
+        let alarms_left = self.alarms_left();
+        if by_name.len() <= alarms_left {
             by_name.values().filter_map(|alerts| self.post(alerts, false)).collect()
         } else {
-            self.post(&uncovered, room == 0).into_iter().collect()
+            self.post(&uncovered, alarms_left == 0).into_iter().collect()
         }
     }
 
     /// Returns the number of separate alarms that may still be raised before [`SINGLE_ALARMS_MAX`] is reached.
-    fn room(&self) -> usize {
-        let is_recent = |alarm: &&Alarm| alarm.is_open && self.fates.now - alarm.alert.accepted_at < STORM_WINDOW;
+    fn alarms_left(&self) -> usize {
+        let is_recent = |alarm: &&Alarm| alarm.is_open && self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
         SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }
 
     /// Returns the post that raises one alarm for `alerts`. Returns `None` if it is too early, or if no fallback route
     /// would take the alarm.
-    fn post(&self, alerts: &[&Missed], is_storm: bool) -> Option<Posted<'static>> {
-        let now = self.fates.now;
+    fn post(&self, alerts: &[&FailedFirstAttempt], is_storm: bool) -> Option<Posted<'static>> {
+        let now = self.lookup.now;
         let first = alerts.first()?;
         let labels = self.new_labels(first, &text::title(alerts))?;
 
-        let failed_at = alerts.iter().map(|missed| missed.failed_at).min()?.min(now);
+        let failed_at = alerts.iter().map(|failure| failure.failed_at).min()?.min(now);
         let failed_for = (now - failed_at).to_std().unwrap_or_default();
-        if !is_time(failed_for, self.fates.timers(&labels)?, is_storm, self.has_peers) {
+        if !is_time_to_raise(failed_for, self.lookup.timers(&labels)?, is_storm, self.has_peers) {
             return None;
         }
 
         let link = format!("{}/why/{}", self.external_url, first.entry.fingerprint());
-        Some(post(&labels, &text::annotations(self.watched, alerts), &link, failed_at, now + ALARM_LIFE))
+        Some(post(&labels, &text::annotations(self.watched, alerts), &link, failed_at, now + ALARM_LIFETIME))
     }
 
     /// Returns the labels for a new alarm, with an id that makes them differ from those of all known alarms. The id is
     /// derived from the firing in `first`, so two nodes that raise an alarm for the same firing choose the same labels.
-    fn new_labels(&self, first: &Missed, title: &str) -> Option<Labels> {
+    fn new_labels(&self, first: &FailedFirstAttempt, title: &str) -> Option<Labels> {
         let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().period);
         let labels = |number: u64| {
             let id = format!("{:06x}", firing.wrapping_add(number) & 0xff_ffff);
@@ -100,20 +100,20 @@ impl Raising<'_> {
 
 /// Sorts `alerts` by severity, the most severe first. Within a severity, each name comes once before any comes twice,
 /// because an alarm lists only ten alerts.
-fn sort_for_listing(alerts: &mut Vec<&Missed>) {
-    alerts.sort_by_cached_key(|missed| missed.entry.labels().clone());
+fn sort_for_listing(alerts: &mut Vec<&FailedFirstAttempt>) {
+    alerts.sort_by_cached_key(|failure| failure.entry.labels().clone());
 
     let mut namesakes = BTreeMap::new();
     let mut ranked = Vec::new();
-    for missed in alerts.drain(..) {
-        let level = level(&missed.entry);
-        let count: &mut usize = namesakes.entry((level, missed.entry.name())).or_default();
+    for failure in alerts.drain(..) {
+        let level = level(&failure.entry);
+        let count: &mut usize = namesakes.entry((level, failure.entry.name())).or_default();
         *count += 1;
-        ranked.push(((level, *count), missed));
+        ranked.push(((level, *count), failure));
     }
 
     ranked.sort_by_key(|(rank, _)| *rank);
-    alerts.extend(ranked.into_iter().map(|(_, missed)| missed));
+    alerts.extend(ranked.into_iter().map(|(_, failure)| failure));
 }
 
 /// Whether to raise an alarm now, `failed_for` after the failure, so that it is sent about `group_wait` after the
@@ -122,13 +122,13 @@ fn sort_for_listing(alerts: &mut Vec<&Missed>) {
 /// An alarm's `startsAt` is the time of the failure. So it is flushed at once if it is older than `group_wait`, and
 /// otherwise waits for a whole `group_wait`. It is raised early where possible, because only a raised alarm survives
 /// this node.
-fn is_time(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
+fn is_time_to_raise(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
     let AlarmTimers { group_wait, joins_interval } = timers;
-    let least = if has_peers || is_storm { TAKEOVER } else { GATHERED };
+    let least = if has_peers || is_storm { TAKEOVER_TIME } else { GATHER_TIME };
     if failed_for > group_wait.max(least) {
         return true;
     }
-    if is_storm || group_wait < TAKEOVER || failed_for < GATHERED {
+    if is_storm || group_wait < TAKEOVER_TIME || failed_for < GATHER_TIME {
         return false;
     }
 
@@ -147,7 +147,7 @@ mod tests {
         let secs = Duration::from_secs;
         let first_time = |from, wait, interval: Option<u64>, is_storm, has_peers| {
             let timers = AlarmTimers { group_wait: secs(wait), joins_interval: interval.map(secs) };
-            (from..1000).find(|second| is_time(secs(*second), timers, is_storm, has_peers)).unwrap()
+            (from..1000).find(|second| is_time_to_raise(secs(*second), timers, is_storm, has_peers)).unwrap()
         };
 
         assert_eq!(first_time(0, 60, None, false, true), 1);

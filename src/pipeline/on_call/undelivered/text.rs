@@ -6,7 +6,7 @@
 
 use crate::{
     alert::{Alert, Fingerprint, Labels, label_set},
-    pipeline::{delivery::missed::Missed, routing::watches::Watched},
+    pipeline::{delivery::missed::FailedFirstAttempt, routing::watches::Watched},
 };
 
 /// The maximum number of alerts that a description lists. Further alerts are only counted.
@@ -21,7 +21,7 @@ const DESCRIPTION: &str = "description";
 
 /// Returns the value of the label `alert`, which default templates show in the title. It is the first alert's name,
 /// followed by "and N more" if the names differ.
-pub fn title(alerts: &[&Missed]) -> String {
+pub fn title(alerts: &[&FailedFirstAttempt]) -> String {
     let name = alerts.first().map_or("", |first| first.entry.name());
     let shown = if name.is_empty() { "unnamed".to_owned() } else { one_line(name, NAME_CHARS_MAX) };
 
@@ -38,7 +38,7 @@ pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
     title.ends_with(" more") && !lines(annotations).next().is_some_and(|line| line.starts_with(title))
 }
 
-pub fn annotations(watched: &Watched, alerts: &[&Missed]) -> Labels {
+pub fn annotations(watched: &Watched, alerts: &[&FailedFirstAttempt]) -> Labels {
     let mut lines: Vec<String> = alerts.iter().take(LISTED_MAX).map(|one| line(&one.entry.alert())).collect();
     if alerts.len() > LISTED_MAX {
         lines.push(format!("and at least {} more", alerts.len() - LISTED_MAX));
@@ -105,19 +105,19 @@ mod tests {
         pipeline::on_call::alarm_post::post,
     };
 
-    fn missed(number: usize, text: &str) -> Missed {
+    fn failure(number: usize, text: &str) -> FailedFirstAttempt {
         let at = Time::UNIX_EPOCH;
         let labels = Labels::from_pairs([("alertname", text), (text, text), ("number", &number.to_string())]);
         let posted = post(&labels, &Labels::from_pairs([("summary", text)]), "", at, at);
         let entry = Arc::new(Entry::new(accept(&posted, 1, at, &mut Interner::default())));
-        Missed { entry, due_at: at, failed_at: at, error: text.into() }
+        FailedFirstAttempt { entry, due_at: at, failed_at: at, error: text.into() }
     }
 
     #[test]
     fn no_name_is_read_as_a_title_of_several_names() {
         let watched = Watched { receiver: "pager".into(), kind: "webhook".into() };
         let is_read_as_mixed = |names: [&str; 2]| {
-            let alerts = [&missed(0, names[0]), &missed(1, names[1])];
+            let alerts = [&failure(0, names[0]), &failure(1, names[1])];
             is_mixed(&title(&alerts), &annotations(&watched, &alerts))
         };
 
@@ -132,7 +132,7 @@ mod tests {
         fn the_alerts_are_read_back_whatever_their_texts_are(
             texts in prop::collection::vec(r"(\n|\r|\[0a\]|\]|é|x{400}| ){1,6}", 1..14),
         ) {
-            let alerts: Vec<Missed> = texts.iter().enumerate().map(|(number, text)| missed(number, text)).collect();
+            let alerts: Vec<FailedFirstAttempt> = texts.iter().enumerate().map(|(number, text)| failure(number, text)).collect();
             let watched = Watched { receiver: "pager".into(), kind: "webhook".into() };
             let written = annotations(&watched, &alerts.iter().collect::<Vec<_>>());
 

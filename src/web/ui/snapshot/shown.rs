@@ -7,7 +7,7 @@ use crate::{
     base::clock::Time,
     pipeline::{
         dispatch::{DeliveryStatus, GroupSnapshot},
-        notify::due::{Dedup, Fact, Standing},
+        notify::due::{AlertSnapshot, Dedup, DedupStatus},
     },
     state::{
         nflog::{AlertHash, LastStatus, LogEntry, LogKey},
@@ -113,8 +113,8 @@ impl ShownAlert {
         let hash = AlertHash::of(self.labels());
         let LastStatus::Fired(fired) = entry?.status(hash) else { return None };
 
-        let fact = Fact::of(&self.entry.lock(), hash, now);
-        (Dedup::new(entry, None, now).standing(&fact).0 != Standing::NewFiring).then_some(fired.sent)
+        let fact = AlertSnapshot::of(&self.entry.lock(), hash, now);
+        (Dedup::new(entry, None, now).dedup_status(&fact).0 != DedupStatus::NewFiring).then_some(fired.sent)
     }
 
     /// Returns the alert's state in a group that is `muted` or not. A silence takes precedence, then an inhibition.

@@ -11,7 +11,7 @@ use crate::{
     base::clock::delta,
     config::Route,
     history::decision_log::Status,
-    pipeline::dispatch::{IntegrationStatus, Miss},
+    pipeline::dispatch::{IntegrationStatus, Mismatch},
     web::ui::{
         html::{Html, Shown, bdi, count, cut, html, join, listing, matcher},
         node_names::node_name,
@@ -85,7 +85,7 @@ impl Explanation<'_> {
 
     fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
-        texts.extend(self.dispatcher.misses_of(labels, MISSES_MAX).iter().map(miss_text));
+        texts.extend(self.dispatcher.mismatches_of(labels, MISSES_MAX).iter().map(miss_text));
 
         let is_certain = self.shown.is_some() || self.had_this_config();
         if !is_certain {
@@ -276,7 +276,7 @@ fn capital(word: &str) -> String {
     chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
 }
 
-fn miss_text(miss: &Miss) -> Html {
+fn miss_text(miss: &Mismatch) -> Html {
     let to = bdi(&miss.receiver);
     let earlier = listing(miss.taken_by.iter().map(|route| route_name(route)));
     let verbs = if miss.taken_by.len() == 1 { "comes first and has" } else { "come first and have" };

@@ -21,7 +21,7 @@ use crate::{
     config::{Config, Route},
     pipeline::{
         dispatch::Dispatcher,
-        notify::due::{self, Fact, Standing},
+        notify::due::{self, AlertSnapshot, DedupStatus},
     },
     state::{
         nflog::AlertHash,
@@ -175,11 +175,11 @@ impl<'a> Forecast<'a> {
             let dedup = due::Dedup::new(entry, None, snapshot.now);
             let is_open = entry.is_some_and(due::says_firing);
             let is_due = |alert: &&Arc<Entry>| {
-                let fact = Fact::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
+                let fact = AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
                 log.send_resolved
-                    && match dedup.standing(&fact).0 {
-                        Standing::End => true,
-                        Standing::UnknownEnd => is_open,
+                    && match dedup.dedup_status(&fact).0 {
+                        DedupStatus::End => true,
+                        DedupStatus::UnknownEnd => is_open,
                         _ => false,
                     }
             };
