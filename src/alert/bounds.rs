@@ -10,7 +10,7 @@ use chrono::TimeDelta;
 use super::{Alert, Posted, firings};
 use crate::base::{
     clock::Time,
-    durations::{DATED_BACK_MAX, SHORT_LIFE},
+    durations::{BACKDATED_MAX, SHORT_LIFETIME},
 };
 
 /// Extra times that are needed to merge two copies of an alert with the same firing number. A field is `None` if it has
@@ -167,8 +167,8 @@ impl Posted<'_> {
         let newest_start = self.reach_of_firing(alert, end).newest_start;
 
         let is_last_word = alert.starts_at < newest_start
-            || now - end < DATED_BACK_MAX
-            || known.fires_until > now.checked_add_signed(SHORT_LIFE / 2);
+            || now - end < BACKDATED_MAX
+            || known.fires_until > now.checked_add_signed(SHORT_LIFETIME / 2);
         let covered = known.ended.map_or(if is_last_word { now } else { newest_start }, |(through, _)| through);
         let through = least_through(end, newest_start).max(covered).max(self.starts_at);
 

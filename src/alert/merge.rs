@@ -7,7 +7,7 @@ use std::cmp::Ordering;
 use super::{Alert, Labels, Zones, bounds::Reach, firings};
 use crate::base::{
     clock::{self, Time},
-    durations::{EXTENSION_MIN, NETWORK_DELAY, SHORT_LIFE},
+    durations::{EXTENSION_MIN, NETWORK_DELAY, SHORT_LIFETIME},
 };
 
 /// How a post, or a copy from a peer, changed an alert in the store.
@@ -45,8 +45,9 @@ impl Change {
     /// Classifies an update of `alert` that left its start, its firing number and its firing or resolved status
     /// unchanged.
     pub(super) fn of_refresh(alert: &Alert, has_other_text: bool, is_extended: bool, now: Time) -> Self {
-        let is_posted_often =
-            || !alert.timeout && !alert.is_from_script() && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFE);
+        let is_posted_often = || {
+            !alert.timeout && !alert.is_from_script() && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFETIME)
+        };
         match (has_other_text, is_extended) {
             (true, false) if is_posted_often() => Change::Reworded,
             (true, _) => Change::Changed,
@@ -179,7 +180,7 @@ pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> b
     let Some((old, new)) = old_end.zip(alert.ends_at) else { return false };
 
     let life = new - now;
-    if life <= SHORT_LIFE {
+    if life <= SHORT_LIFETIME {
         // Prometheus posts again after a quarter to a half of the lifetime.
         let came_near = (old - now).num_seconds() * 20 < life.num_seconds() * 9;
         return came_near && new - old > EXTENSION_MIN;

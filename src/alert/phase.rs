@@ -23,7 +23,7 @@ use chrono::TimeDelta;
 use super::Alert;
 use crate::base::{
     clock::{self, Time, delta},
-    durations::{CLOCK_ERROR, CLOCK_WRONG, HOLD, LONG_LIFE},
+    durations::{CLOCK_ERROR, CLOCK_WRONG, HOLD, LONG_LIFETIME},
 };
 
 /// Whether this node treats an alert as firing or resolved, or is in doubt because it may have missed a post.
@@ -164,7 +164,7 @@ impl Alert {
     /// for an alert that ends an hour or more after its last post, because neither may be posted again before its end.
     #[must_use]
     pub fn outlasts_restart(&self) -> bool {
-        self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFE)
+        self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFETIME)
     }
 
     /// Whether the alert is a one-time event: it was posted only once, and without a generator URL or without `endsAt`.

@@ -122,7 +122,7 @@ pub(super) fn config(
         advertise: options.advertise_address.map(|(ip, port)| std::net::SocketAddr::new(ip, port)),
         allow_public_address: options.allow_public_address_discovery,
         peers: options.peers.clone(),
-        found_before: load_addresses(&*disk),
+        previous_addresses: load_addresses(&*disk),
         label: options.label.clone(),
         keys,
         tls: options.tls_config.as_deref().map(ClusterTls::load).transpose()?,
@@ -185,7 +185,7 @@ pub(super) fn status(
             settled: coordinator.is_settled(),
             peers: peers.collect(),
             members: members.collect(),
-            absent: view.absent.clone(),
+            absent: view.memberless.clone(),
             held_ends: None,
             foreign: coordinator.mismatched_peers(),
             setup: setup(&options, &view, &coordinator),
@@ -194,7 +194,7 @@ pub(super) fn status(
 }
 
 fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> ClusterSetup {
-    let names = view.names.iter().map(|name| PeerName {
+    let names = view.host_lookups.iter().map(|name| PeerName {
         host: name.host.clone(),
         addresses: name.addresses,
         is_failing: name.is_failing,

@@ -36,7 +36,7 @@ use tokio::{
 use crate::{
     base::{
         metrics::BuildInfo,
-        storage::{OpenError, Untouched, WriterMode},
+        storage::{DryRunDisk, OpenError, WriterMode},
         tasks::{self, lasting},
     },
     cluster::ClusterError,
@@ -254,7 +254,7 @@ pub struct Rehearsal {
 /// # Errors
 /// Returns why the server would not start. A port or a data directory that is already in use is not detected.
 pub async fn rehearse(options: Options) -> Result<Rehearsal, StartError> {
-    let disk = Arc::new(Untouched::new(&options.storage_path)?);
+    let disk = Arc::new(DryRunDisk::new(&options.storage_path)?);
     let machine = Machine { disk: Some(disk), writer: WriterMode::Task, ..Machine::system() };
     let Prepared { node, .. } = prepare(options, machine, true).await?;
     let advertised = node.opened.rehearse_joining().await?;

@@ -128,7 +128,7 @@ impl Opened {
 
         let metrics = ClusterMetrics::new(env.metrics.registry());
         if config.tls.is_some() {
-            metrics.show_tls(env.metrics.registry());
+            metrics.register_tls(env.metrics.registry());
         }
 
         coordinator.remember_peers(Arc::clone(&member.files));

@@ -46,7 +46,7 @@ pub const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
 /// The age up to which a posted `endsAt` resolves everything that was posted before it. An older resolution may have
 /// been overtaken by the next firing. That is ruled out only if the sender is known to change `startsAt` between posts,
 /// or posts a more distant `endsAt` than Prometheus does.
-pub const DATED_BACK_MAX: TimeDelta = TimeDelta::seconds(10);
+pub const BACKDATED_MAX: TimeDelta = TimeDelta::seconds(10);
 /// How long Prometheus repeats the post of a resolved alert, plus the time that the last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
 /// How long after its resolution an alert counts as recently ended. Senders repeat a resolution for this long, so a log
@@ -55,10 +55,10 @@ pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
 /// The longest lifetime (from a post to its `endsAt`) for which an alert's frequent refreshes stay in memory and are
 /// not written. That is safe, because after a restart or the loss of a peer, a stale `endsAt` resolves nothing for the
 /// longer time [`HOLD`].
-pub const SHORT_LIFE: TimeDelta = TimeDelta::minutes(10);
+pub const SHORT_LIFETIME: TimeDelta = TimeDelta::minutes(10);
 /// The lifetime (from a post to its `endsAt`) above which an alert still counts as firing after a restart without a new
 /// post. The sender of an alert that ends "in an hour" may not post it again before then.
-pub const LONG_LIFE: TimeDelta = TimeDelta::minutes(59);
+pub const LONG_LIFETIME: TimeDelta = TimeDelta::minutes(59);
 /// The amount by which a refresh must extend an alert's `endsAt` to be worth a write.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
 /// How long before its copy of an alert expires a node asks its peers for a later post, at the latest.
@@ -155,21 +155,21 @@ pub const RECENTLY_LOST: Duration = Duration::from_secs(2);
 /// a notification.
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 /// How long after its start the request of a node that has died may still be accepted by the receiver, by assumption.
-pub const ORPHAN_LIFE_MAX: Duration = Duration::from_secs(60);
+pub const ORPHANED_REQUEST_AGE_MAX: Duration = Duration::from_secs(60);
 /// The age below which a change of a silence may not have reached all peers yet.
 pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
 /// How long after the time at which an Alertmanager would send this node stops waiting for its peers and sends. That is
 /// enough to ask the peers, even if one of them is dead or has just asked too.
-pub const FLOOR_SLACK: Duration = Duration::from_secs(6);
+pub const SEND_DEADLINE_SLACK: Duration = Duration::from_secs(6);
 /// The shorter [`SEND_DEADLINE_SLACK`] for a process that is paused again and again. It leaves time to ask the peers
 /// only once.
-pub const FLOOR_SLACK_STARVED: Duration = Duration::from_secs(1);
+pub const SEND_DEADLINE_SLACK_STARVED: Duration = Duration::from_secs(1);
 
 // Requests and retries
 
 /// The maximum time that an attempt waits for one of its integration's slots for concurrent attempts, so that groups
 /// whose requests hang do not delay the others.
-pub const LANE_WAIT_MAX: Duration = Duration::from_secs(2);
+pub const SLOT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The initial timeout for setting up a connection: DNS lookup, TCP, proxy and TLS together. Nothing has been sent when
 /// it expires, so a retry is safe.
 pub const CONNECT_FIRST: Duration = Duration::from_secs(5);
@@ -250,7 +250,7 @@ const _: () = {
     assert!(wall(CLOCK_ERROR) < wall(SAME_FLUSH), "the nodes have to recognize each other's flushes");
     assert!(wall(GRACE_MIN) <= wall(GRACE_MAX));
     assert!(wall(GRACE_MAX) < wall(CLOCK_WRONG), "a grace period must not look like a clock that was set back");
-    assert!(wall(SHORT_LIFE) < ms(HOLD), "the hold has to cover the refreshes that were not written");
+    assert!(wall(SHORT_LIFETIME) < ms(HOLD), "the hold has to cover the refreshes that were not written");
     assert!(ms(HOLD) <= wall(END_REPEATED_FOR) && wall(RECENT_END) <= wall(END_REPEATED_FOR));
     assert!(ms(HEARTBEAT) < ms(PAUSE_MIN), "an idle process must not look paused");
     assert!(ms(PAUSE_MIN) < ms(PAUSE_MISSES_FLUSHES) && ms(PAUSE_MISSES_FLUSHES) < ms(PAUSE_LOSES_POSTS));
@@ -258,9 +258,12 @@ const _: () = {
     assert!(ms(QUESTION_LIMIT) < ms(POSITION_STEP_MAX), "a node has asked before the next one's turn");
     assert!(2 * ms(POSITION_STEP_MAX) + ms(QUESTION_LIMIT) <= ms(ON_TIME), "the third node is on time");
     assert!(3 * ms(CLAIM_RENEWAL) < ms(CLAIM_AGE_MAX), "a claim has to survive two lost packets");
-    assert!(ms(CLAIM_AGE_MAX) + ms(QUESTION_LIMIT) < ms(FLOOR_SLACK), "a dead node's claim ends before the floor");
-    assert!(ms(QUESTION_LIMIT) <= ms(FLOOR_SLACK_STARVED));
-    assert!(2 * ms(LANE_WAIT_MAX) < ms(FLOOR_SLACK), "a lane moves before the floor");
+    assert!(
+        ms(CLAIM_AGE_MAX) + ms(QUESTION_LIMIT) < ms(SEND_DEADLINE_SLACK),
+        "a dead node's claim ends before the floor"
+    );
+    assert!(ms(QUESTION_LIMIT) <= ms(SEND_DEADLINE_SLACK_STARVED));
+    assert!(2 * ms(SLOT_WAIT_MAX) < ms(SEND_DEADLINE_SLACK), "a lane moves before the floor");
     assert!(ms(CONNECT_FIRST) < ms(CONNECT_PATIENT));
     assert!(ms(CONNECT_PATIENT) < ms(ATTEMPT_LIMIT) && ms(ATTEMPT_LIMIT) <= ms(ATTEMPT_LIMIT_MAX));
     assert!(ms(LONGEST_WAIT.start) < ms(EPISODE_MIN), "each flush gets a retry");

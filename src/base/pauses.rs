@@ -43,7 +43,7 @@ impl Pauses {
     /// Records a heartbeat. After the first call it must be called at least every [`HEARTBEAT`], or the gap may count
     /// as a pause.
     pub fn beat(&self) {
-        self.look(|state, now| state.beat = Some(now));
+        self.with_checked_state(|state, now| state.beat = Some(now));
     }
 
     /// Records a heartbeat every [`HEARTBEAT`], for as long as the future is polled.
@@ -57,13 +57,15 @@ impl Pauses {
     /// Returns when the last pause of the process ended, or `None` if there has been none.
     #[must_use]
     pub fn woke_at(&self) -> Option<Instant> {
-        self.look(|state, _| state.last.map(|(_, woke_at)| woke_at))
+        self.with_checked_state(|state, _| state.last.map(|(_, woke_at)| woke_at))
     }
 
     /// Returns when the last pause ended, or `None` unless it was longer than [`PAUSE_MISSES_FLUSHES`].
     #[must_use]
-    pub fn returned_at(&self) -> Option<Instant> {
-        self.look(|state, _| state.last.filter(|(from, to)| *to - *from > PAUSE_MISSES_FLUSHES).map(|(_, to)| to))
+    pub fn long_pause_ended_at(&self) -> Option<Instant> {
+        self.with_checked_state(|state, _| {
+            state.last.filter(|(from, to)| *to - *from > PAUSE_MISSES_FLUSHES).map(|(_, to)| to)
+        })
     }
 
     /// Waits until a pause of the process has ended. Only one task may wait at a time.
@@ -75,7 +77,7 @@ impl Pauses {
     /// callers should not wait for anything.
     #[must_use]
     pub fn is_starved(&self) -> bool {
-        self.look(|state, (now, _)| {
+        self.with_checked_state(|state, (now, _)| {
             state.is_repeated && state.last.is_some_and(|(_, woke_at)| now < woke_at + PAUSE_BACKLOG)
         })
     }
@@ -85,7 +87,7 @@ impl Pauses {
     /// `handled`.
     #[must_use]
     pub fn earliest_sent(&self, handled: Instant) -> Instant {
-        let last = self.look(|state, _| state.last);
+        let last = self.with_checked_state(|state, _| state.last);
         last.filter(|(from, to)| *from < handled && handled < *to + PAUSE_BACKLOG).map_or(handled, |(from, _)| from)
     }
 
@@ -96,10 +98,10 @@ impl Pauses {
     /// suspended, but alerts expire all the same.
     #[must_use]
     pub fn take_missed_posts(&self) -> Option<Time> {
-        self.look(|state, _| state.missed_since.take())
+        self.with_checked_state(|state, _| state.missed_since.take())
     }
 
-    fn look<T>(&self, read: impl FnOnce(&mut State, (Instant, Time)) -> T) -> T {
+    fn with_checked_state<T>(&self, read: impl FnOnce(&mut State, (Instant, Time)) -> T) -> T {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
         let wall_now = self.clock.now();
@@ -147,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_gap_messages_may_date_from_its_beginning_for_a_while() {
+    async fn shortly_after_a_pause_a_message_may_have_been_sent_at_its_start() {
         let (pauses, _) = pauses();
         pass(60).await;
         assert_eq!((longest_wait(&pauses), pauses.take_missed_posts()), (Duration::ZERO, None), "nobody beats");
@@ -178,7 +180,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_wall_clock_that_jumps_ahead_loses_posts_and_delays_none() {
+    async fn a_forward_jump_of_the_wall_clock_counts_as_lost_posts_but_not_as_a_delay() {
         let (pauses, correction) = pauses();
         pauses.beat();
         correction.set(TimeDelta::seconds(600));

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_uuid_says_version_4() {
+    fn a_generated_uuid_has_version_4() {
         let id = Random::seeded(1).uuid_v4();
         assert_eq!((id.len(), id.as_bytes()[14]), (36, b'4'));
     }

@@ -48,10 +48,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slips_are_near_and_other_words_are_not() {
+    fn a_typo_gets_a_suggestion_and_an_unrelated_word_gets_none() {
         let near = |word| nearest(word, ["DiskFull", "DiskFullSoon", "Größe"]);
-        for slip in ["diskfull", "DsikFull", "DiskFul", "DiskFulll", "DiskFall", "Disk"] {
-            assert_eq!(near(slip), Some("DiskFull"), "{slip}");
+        for typo in ["diskfull", "DsikFull", "DiskFul", "DiskFulll", "DiskFall", "Disk"] {
+            assert_eq!(near(typo), Some("DiskFull"), "{typo}");
         }
         assert_eq!(near("größ"), Some("Größe"));
 

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn the_local_zone_is_the_content_of_its_file() {
+    fn the_local_zone_comes_from_the_content_of_its_file_and_not_from_its_name() {
         let folder = tempfile::tempdir().unwrap();
         let target = folder.path().join("UTC");
         let link = folder.path().join("localtime");

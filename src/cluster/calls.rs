@@ -15,8 +15,8 @@ pub(super) const TCP_AFTER: Duration = Duration::from_millis(300);
 /// The maximum number of this node's questions that may be open at once.
 const OPEN_MAX: usize = 4096;
 /// How long a received question or notice is remembered, so that its duplicates are recognized.
-const REMEMBERED: Duration = Duration::from_secs(30);
-const REMEMBERED_MAX: usize = 8192;
+const DEDUP_WINDOW: Duration = Duration::from_secs(30);
+const DEDUP_ENTRIES_MAX: usize = 8192;
 
 /// The questions that this node has sent and that still wait for answers, by nonce.
 #[derive(Default)]
@@ -131,8 +131,8 @@ impl Incoming {
     /// Evicts the entries that are too old or too many. It must also be called while no questions arrive, or the
     /// answers from a burst of questions would stay in memory.
     pub fn forget_old(&mut self, now: Instant) {
-        let is_old = |at: Instant| now.saturating_duration_since(at) > REMEMBERED;
-        while self.order.len() >= REMEMBERED_MAX || self.order.front().is_some_and(|(at, _)| is_old(*at)) {
+        let is_old = |at: Instant| now.saturating_duration_since(at) > DEDUP_WINDOW;
+        while self.order.len() >= DEDUP_ENTRIES_MAX || self.order.front().is_some_and(|(at, _)| is_old(*at)) {
             let Some((_, oldest)) = self.order.pop_front() else { break };
             self.known.remove(&oldest);
         }
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_question_that_comes_twice_is_handled_once() {
+    fn a_duplicate_question_is_handled_once() {
         let now = Instant::now();
         let mut incoming = Incoming::default();
         assert_eq!(incoming.receive("a", 1, now), Seen::New);
@@ -183,7 +183,7 @@ mod tests {
         assert_eq!(incoming.receive("a", 1, now), Seen::Answered(Some(Bytes::from_static(b"yes"))));
         assert_eq!(incoming.receive("b", 1, now), Seen::New);
 
-        incoming.forget_old(now + 2 * REMEMBERED);
+        incoming.forget_old(now + 2 * DEDUP_WINDOW);
         assert!(incoming.known.is_empty());
     }
 }

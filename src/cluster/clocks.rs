@@ -24,7 +24,7 @@ impl View {
     /// Like [`View::clock_correction`], but takes the previous correction from `last`.
     #[must_use]
     pub fn clock_correction_after(&self, last: TimeDelta) -> TimeDelta {
-        let kept = || self.members.iter().filter_map(offset_of).find(|offset| bears_out(*offset, last));
+        let kept = || self.members.iter().filter_map(offset_of).find(|offset| confirms(*offset, last));
         self.majority_offset().or_else(kept).unwrap_or_default()
     }
 
@@ -45,7 +45,7 @@ impl View {
         let median = *offsets.get(offsets.len().saturating_sub(1) / 2)?;
 
         let is_majority = |votes: usize| 2 * votes > self.members.len();
-        let votes_for_median = offsets.iter().filter(|offset| bears_out(**offset, median)).count();
+        let votes_for_median = offsets.iter().filter(|offset| confirms(**offset, median)).count();
         if is_majority(votes_for_median) {
             return Some(median);
         }
@@ -70,7 +70,7 @@ fn offset_of(member: &Member) -> Option<TimeDelta> {
 
 /// Whether a peer's clock `offset` confirms `correction`: the peer agrees with the corrected time, and is closer to it
 /// than to this node's raw clock.
-fn bears_out(offset: TimeDelta, correction: TimeDelta) -> bool {
+fn confirms(offset: TimeDelta, correction: TimeDelta) -> bool {
     correction.abs() >= CLOCK_ERROR && (offset - correction).abs() < AGREEMENT.min(offset.abs())
 }
 
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_round_trip_changes_only_what_it_disproves() {
+    fn a_slow_measurement_moves_the_offset_only_into_its_error_range() {
         let after = |known: Option<i64>, measured, took| {
             offset_after(known.map(TimeDelta::seconds), TimeDelta::seconds(measured), Duration::from_secs(took))
                 .num_seconds()
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_correction_lasts_while_a_peer_bears_it_out_and_no_majority_objects() {
+    fn a_correction_lasts_while_a_peer_confirms_it_and_no_majority_objects() {
         assert_eq!(outcome(&view(-45_000, &[-45_010])), (-45_010, false));
         assert_eq!(outcome(&view(-45_000, &[-90_000])), (0, true));
         assert_eq!(outcome(&view(-45_000, &[-45_000, 3])), (0, false));

@@ -16,7 +16,7 @@ use super::identity::Identity;
 /// The maximum size of a message. A frame of records stays far below it.
 pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of trailing fields that a message of an earlier version may lack.
-const LACKING_MAX: usize = 16;
+const MISSING_FIELDS_MAX: usize = 16;
 /// The maximum encoded size of the header, or of one member, in a membership packet.
 const PACKET_PART_BYTES_MAX: usize = 1400;
 
@@ -44,7 +44,7 @@ pub(crate) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, Co
 pub(super) fn decode_any<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, CodecError> {
     match bincode::serde::decode_from_slice(bytes, config::<MESSAGE_BYTES_MAX>()) {
         Ok((message, _)) => Ok(message),
-        Err(DecodeError::UnexpectedEnd { .. }) => decode(&[bytes, &[0; LACKING_MAX]].concat()),
+        Err(DecodeError::UnexpectedEnd { .. }) => decode(&[bytes, &[0; MISSING_FIELDS_MAX]].concat()),
         Err(error) => Err(CodecError(error.to_string())),
     }
 }

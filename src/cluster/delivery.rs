@@ -236,9 +236,9 @@ impl Received {
         let window = self.window(origin);
         let mut bits = vec![0u64; ACK_WORDS_MAX];
         for number in &window.beyond {
-            let place = number - window.upto - 1;
-            if let Some(word) = usize::try_from(place / 64).ok().and_then(|word| bits.get_mut(word)) {
-                *word |= 1 << (place % 64);
+            let index = number - window.upto - 1;
+            if let Some(word) = usize::try_from(index / 64).ok().and_then(|word| bits.get_mut(word)) {
+                *word |= 1 << (index % 64);
             }
         }
 
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_acknowledged_is_sent_again_after_a_second_and_once() {
+    fn an_unacknowledged_delta_is_resent_after_a_second_but_not_while_in_flight() {
         let now = Instant::now();
         let mut log = log_of(3, now);
         let mut acked = Acked::default();
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_of_deltas_has_a_bound() {
+    fn a_full_log_of_deltas_does_not_grow() {
         let log = log_of(LOG_DELTAS_MAX as u64 + 50, Instant::now());
         assert_eq!(log.pending.len(), LOG_DELTAS_MAX);
         assert_eq!(log.by_key.len(), LOG_DELTAS_MAX);

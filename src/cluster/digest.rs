@@ -265,7 +265,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_tally_is_the_digest_of_its_records(changes in changes()) {
+        fn an_incrementally_updated_digest_equals_one_computed_from_scratch(changes in changes()) {
             let mut tally = Tally::default();
             let mut truth = HashMap::new();
             for (key, record, recheck_at) in changes {

@@ -7,7 +7,7 @@ use std::{
     net::SocketAddr,
 };
 
-use super::{ClusterError, Found, LookedUp};
+use super::{ClusterError, HostLookup, ResolvedAddress};
 use crate::base::host_port::{HostPort, is_no_such_host};
 
 /// The maximum number of addresses that are used of one host name.
@@ -31,12 +31,12 @@ struct Configured {
     addresses: BTreeSet<SocketAddr>,
     /// Whether the host name has ever resolved to an address. Always true for an IP address.
     resolved: bool,
-    answer: Answer,
+    status: LookupStatus,
 }
 
 /// The result of the last DNS lookup of a configured peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+enum LookupStatus {
     NotAName,
     Pending,
     Addresses,
@@ -45,9 +45,9 @@ enum Answer {
     Failed,
 }
 
-impl Answer {
+impl LookupStatus {
     fn is_error(self) -> bool {
-        matches!(self, Answer::NoSuchHost | Answer::Failed)
+        matches!(self, LookupStatus::NoSuchHost | LookupStatus::Failed)
     }
 }
 
@@ -62,7 +62,7 @@ impl Discovery {
                 port: parsed.port,
                 addresses: fixed.into_iter().collect(),
                 resolved: fixed.is_some(),
-                answer: if fixed.is_some() { Answer::NotAName } else { Answer::Pending },
+                status: if fixed.is_some() { LookupStatus::NotAName } else { LookupStatus::Pending },
             });
         }
 
@@ -75,52 +75,52 @@ impl Discovery {
 
     /// Returns the configured peers that are host names and need a DNS lookup, as (index, host, port).
     pub fn names(&self) -> impl Iterator<Item = (usize, &str, u16)> {
-        let names = self.peers.iter().enumerate().filter(|(_, peer)| peer.answer != Answer::NotAName);
+        let names = self.peers.iter().enumerate().filter(|(_, peer)| peer.status != LookupStatus::NotAName);
         names.map(|(index, peer)| (index, peer.host.as_str(), peer.port))
     }
 
     /// Returns the status of the latest lookup of each host name.
-    pub fn looked_up(&self) -> impl Iterator<Item = LookedUp> {
-        self.names().filter_map(|(index, ..)| self.peers.get(index)).map(|peer| LookedUp {
+    pub fn host_lookups(&self) -> impl Iterator<Item = HostLookup> {
+        self.names().filter_map(|(index, ..)| self.peers.get(index)).map(|peer| HostLookup {
             host: peer.host.clone(),
             addresses: peer.addresses.len(),
-            is_failing: peer.answer.is_error(),
+            is_failing: peer.status.is_error(),
         })
     }
 
     /// Returns each address that came from DNS, with the host name that resolved to it.
     pub fn resolved(&self) -> impl Iterator<Item = (&str, SocketAddr)> {
-        let names = self.peers.iter().filter(|peer| peer.answer != Answer::NotAName);
+        let names = self.peers.iter().filter(|peer| peer.status != LookupStatus::NotAName);
         names.flat_map(|peer| peer.addresses.iter().map(|address| (peer.host.as_str(), *address)))
     }
 
     /// Gives the host name at `index` the addresses that it had in the previous run, which are in `before`. Does
     /// nothing if a lookup of that name has already finished.
-    pub fn fall_back(&mut self, index: usize, before: &[Found]) {
-        let Some(peer) = self.peers.get_mut(index).filter(|peer| peer.answer == Answer::Pending) else { return };
-        let own = before.iter().filter(|found| found.host == peer.host && found.address.port() == peer.port);
-        peer.addresses = own.map(|found| found.address).take(ADDRESSES_MAX).collect();
+    pub fn fall_back(&mut self, index: usize, before: &[ResolvedAddress]) {
+        let Some(peer) = self.peers.get_mut(index).filter(|peer| peer.status == LookupStatus::Pending) else { return };
+        let own = before.iter().filter(|previous| previous.host == peer.host && previous.address.port() == peer.port);
+        peer.addresses = own.map(|previous| previous.address).take(ADDRESSES_MAX).collect();
         peer.resolved = !peer.addresses.is_empty();
     }
 
     /// Stores the result of looking up the host name at `index`. A name that does not exist loses its addresses, while
     /// any other failure keeps them. Returns true if this is the first of consecutive errors.
-    pub fn found(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
+    pub fn on_lookup(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) -> bool {
         let Some(peer) = self.peers.get_mut(index) else { return false };
 
-        let is_first_error = result.is_err() && !peer.answer.is_error();
-        peer.answer = match result {
-            Ok(_) => Answer::Addresses,
-            Err(error) if is_no_such_host(error) => Answer::NoSuchHost,
-            Err(_) => Answer::Failed,
+        let is_first_error = result.is_err() && !peer.status.is_error();
+        peer.status = match result {
+            Ok(_) => LookupStatus::Addresses,
+            Err(error) if is_no_such_host(error) => LookupStatus::NoSuchHost,
+            Err(_) => LookupStatus::Failed,
         };
-        if peer.answer == Answer::Failed {
+        if peer.status == LookupStatus::Failed {
             return is_first_error;
         }
 
         let addresses = result.as_deref().unwrap_or_default();
         peer.resolved |= !addresses.is_empty();
-        let addresses: BTreeSet<_> = addresses.iter().copied().map(plain).take(ADDRESSES_MAX).collect();
+        let addresses: BTreeSet<_> = addresses.iter().copied().map(canonical).take(ADDRESSES_MAX).collect();
         let before = std::mem::replace(&mut peer.addresses, addresses);
         self.note_vanished(before);
 
@@ -174,18 +174,18 @@ impl Discovery {
 
     /// Whether `address` is written in `--cluster.peer` as an IP address.
     pub fn is_fixed(&self, address: SocketAddr) -> bool {
-        self.peers.iter().any(|peer| peer.answer == Answer::NotAName && peer.addresses.contains(&address))
+        self.peers.iter().any(|peer| peer.status == LookupStatus::NotAName && peer.addresses.contains(&address))
     }
 
     /// Whether `address` is written in `--cluster.peer`, or was returned by the latest lookup of a host name.
     pub fn is_confirmed(&self, address: SocketAddr) -> bool {
-        let is_current = |peer: &&Configured| matches!(peer.answer, Answer::NotAName | Answer::Addresses);
+        let is_current = |peer: &&Configured| matches!(peer.status, LookupStatus::NotAName | LookupStatus::Addresses);
         self.peers.iter().filter(is_current).any(|peer| peer.addresses.contains(&address))
     }
 
     /// Whether the latest lookup of every host name got an answer. "No such host" counts as an answer.
     pub fn is_answered(&self) -> bool {
-        self.peers.iter().all(|peer| !matches!(peer.answer, Answer::Pending | Answer::Failed))
+        self.peers.iter().all(|peer| !matches!(peer.status, LookupStatus::Pending | LookupStatus::Failed))
     }
 
     /// Whether every host name has resolved to an address at least once.
@@ -195,7 +195,7 @@ impl Discovery {
 }
 
 /// Converts an IPv4-mapped address such as `::ffff:10.0.0.1` to plain IPv4.
-fn plain(address: SocketAddr) -> SocketAddr {
+fn canonical(address: SocketAddr) -> SocketAddr {
     SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
@@ -208,22 +208,22 @@ mod tests {
     }
 
     #[test]
-    fn every_record_is_a_peer_until_it_vanishes() {
+    fn every_dns_record_is_a_peer_until_dns_stops_returning_it() {
         let peers = ["10.0.0.9:1".to_owned(), "am-headless.ns.svc.:9094".to_owned()];
         let mut discovery = Discovery::new(&peers).unwrap();
         assert!(!discovery.is_resolved());
         assert_eq!(discovery.names().collect::<Vec<_>>(), [(1, "am-headless.ns.svc.", 9094)]);
 
-        discovery.found(1, &Ok(addresses(&["10.0.0.1:9094", "10.0.0.2:9094"])));
+        discovery.on_lookup(1, &Ok(addresses(&["10.0.0.1:9094", "10.0.0.2:9094"])));
         assert_eq!(discovery.addresses().len(), 3);
 
-        discovery.found(1, &Err(io::ErrorKind::Other.into()));
+        discovery.on_lookup(1, &Err(io::ErrorKind::Other.into()));
         assert_eq!(discovery.addresses().len(), 3);
-        let looked_up: Vec<_> =
-            discovery.looked_up().map(|name| (name.host, name.addresses, name.is_failing)).collect();
-        assert_eq!(looked_up, [("am-headless.ns.svc.".to_owned(), 2, true)]);
+        let host_lookups: Vec<_> =
+            discovery.host_lookups().map(|name| (name.host, name.addresses, name.is_failing)).collect();
+        assert_eq!(host_lookups, [("am-headless.ns.svc.".to_owned(), 2, true)]);
 
-        discovery.found(1, &Ok(addresses(&["10.0.0.2:9094", "10.0.0.3:9094"])));
+        discovery.on_lookup(1, &Ok(addresses(&["10.0.0.2:9094", "10.0.0.3:9094"])));
         assert!(discovery.has_vanished(addresses(&["10.0.0.1:9094"])[0]));
         assert!(!discovery.has_vanished(addresses(&["10.0.0.9:1"])[0]));
     }
@@ -233,7 +233,7 @@ mod tests {
         let mut discovery = Discovery::new(&["am:9094".to_owned()]).unwrap();
         let address = |number: u32| SocketAddr::from((number.to_be_bytes(), 9094));
         for number in (0..=1100).rev() {
-            discovery.found(0, &Ok(vec![address(number)]));
+            discovery.on_lookup(0, &Ok(vec![address(number)]));
         }
 
         assert!(discovery.has_vanished(address(1)));
@@ -248,10 +248,10 @@ mod tests {
         discovery.note_former(former.iter().copied());
         assert_eq!(vanished(&discovery), [false, false]);
 
-        discovery.found(0, &Err(io::ErrorKind::Other.into()));
+        discovery.on_lookup(0, &Err(io::ErrorKind::Other.into()));
         assert_eq!(vanished(&discovery), [false, false]);
 
-        discovery.found(0, &Ok(vec![former[0]]));
+        discovery.on_lookup(0, &Ok(vec![former[0]]));
         assert_eq!(vanished(&discovery), [false, true]);
     }
 

@@ -14,8 +14,8 @@ use super::{
     ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
     identity::Identity,
     memberlist::streams::StreamEvent,
-    strangers::Strangers,
-    streams::{frames::StreamError, seal::Seal},
+    strangers::RejectedTrafficLog,
+    streams::{frames::StreamError, seal::Keyring},
     swim::Verdict,
     wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
 };
@@ -33,12 +33,12 @@ pub(super) struct Env {
     pub metrics: ClusterMetrics,
     pub state: Arc<dyn State>,
     pub handler: Arc<dyn Handler>,
-    pub seal: Seal,
+    pub keyring: Keyring,
     pub cluster: ClusterId,
     /// A random number that identifies this process. It changes with each start.
     pub instance: u64,
     pub started: Instant,
-    pub strangers: Strangers,
+    pub rejected_traffic: RejectedTrafficLog,
     /// Limits the number of peers' questions and state comparisons that are being answered at once.
     pub handlers: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
@@ -162,11 +162,11 @@ impl Env {
             dropped: Vec::new(),
         };
         let env = Env {
-            seal: Seal::new(config.keys.clone(), random.clone()),
+            keyring: Keyring::new(config.keys.clone(), random.clone()),
             cluster: cluster_id(&config.label),
             instance: random.next_u64(),
             started: clock.monotonic(),
-            strangers: Strangers::default(),
+            rejected_traffic: RejectedTrafficLog::default(),
             handlers: Arc::new(Semaphore::new(HANDLERS_MAX)),
             shared: Mutex::new(shared),
             config,
@@ -191,15 +191,15 @@ impl Env {
     }
 
     /// Counts a packet or stream that is rejected as not from this cluster, and returns the matching error.
-    pub fn stranger(&self, reason: &'static str) -> StreamError {
+    pub fn count_rejected(&self, reason: &'static str) -> StreamError {
         self.metrics.strangers_total.with_label_values(&[reason]).inc();
-        StreamError::Stranger(reason)
+        StreamError::NotFromCluster(reason)
     }
 
     /// Counts and logs a memberlist message that is rejected because this node encrypts its traffic with a secret.
     pub fn reject_alertmanager(&self, from: SocketAddr) {
-        self.stranger("foreign");
-        self.strangers.log_alertmanager(from, self.clock.monotonic());
+        self.count_rejected("foreign");
+        self.rejected_traffic.log_alertmanager(from, self.clock.monotonic());
     }
 
     pub fn limit_reached(&self, limit: &'static str) {

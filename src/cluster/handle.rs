@@ -24,7 +24,7 @@ use super::{
     discovery::Discovery,
     env::Env,
     identity::Identity,
-    metrics::STRANGER_REASONS,
+    metrics::REJECTION_REASONS,
     network::{
         Datagrams,
         address::{self, Addresses},
@@ -189,8 +189,8 @@ impl Cluster {
 
     /// Returns the number of packets and streams that were rejected as not from this cluster, for each reason.
     #[must_use]
-    pub fn strangers(&self) -> [(&'static str, u64); STRANGER_REASONS.len()] {
-        STRANGER_REASONS.map(|reason| (reason, self.0.metrics.strangers_total.with_label_values(&[reason]).get()))
+    pub fn rejected_traffic(&self) -> [(&'static str, u64); REJECTION_REASONS.len()] {
+        REJECTION_REASONS.map(|reason| (reason, self.0.metrics.strangers_total.with_label_values(&[reason]).get()))
     }
 
     /// Waits until state has been exchanged with all reachable peers, or until `--cluster.settle-timeout` has passed.

@@ -82,7 +82,7 @@ pub struct TlsMetrics {
 }
 
 impl TlsMetrics {
-    fn new(m: &Maker<'_>) -> Self {
+    fn new(m: &MetricFactory<'_>) -> Self {
         let counter = |name: &str, help: &str| m.counter(&format!("tls_transport_{name}_total"), help);
         TlsMetrics {
             packet_bytes_sent_total: counter(
@@ -119,12 +119,12 @@ const LIMITS: [&str; 9] = [
     "stream_queue",
     "streams",
 ];
-pub(super) const STRANGER_REASONS: [&str; 5] = ["foreign", "label", "seal", "tls", "version"];
+pub(super) const REJECTION_REASONS: [&str; 5] = ["foreign", "label", "seal", "tls", "version"];
 
-struct Maker<'a>(&'a Registry);
+struct MetricFactory<'a>(&'a Registry);
 
 #[allow(clippy::expect_used, reason = "names and labels are constants of this file, checked by the test below")]
-impl Maker<'_> {
+impl MetricFactory<'_> {
     fn add<C: Collector + Clone + 'static>(&self, collector: Result<C, prometheus::Error>) -> C {
         let collector = collector.expect("a valid metric");
         // If two nodes share a registry, only the first node's metric is registered.
@@ -163,7 +163,7 @@ impl ClusterMetrics {
     }
 
     /// Registers the metrics of the TLS transport.
-    pub fn show_tls(&self, registry: &Registry) {
+    pub fn register_tls(&self, registry: &Registry) {
         let TlsMetrics {
             packet_bytes_sent_total,
             packet_bytes_received_total,
@@ -188,7 +188,7 @@ impl ClusterMetrics {
 
     #[must_use]
     pub fn new(registry: &Registry) -> Self {
-        let m = Maker(registry);
+        let m = MetricFactory(registry);
         let types = |name: &str, help: &str| {
             let counters = m.counters(name, &["msg_type"], help);
             for kind in [FULL_STATE, UPDATE] {
@@ -199,13 +199,13 @@ impl ClusterMetrics {
         let pings = HistogramOpts::new("alertmanager_cluster_pings_seconds", "Round trips of probes.")
             .buckets(vec![0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5]);
 
-        let strangers = m.counters(
+        let rejected_traffic = m.counters(
             "cluster_strangers_total",
             &["reason"],
             "Packets and streams rejected as not from this cluster.",
         );
-        for reason in STRANGER_REASONS {
-            strangers.with_label_values(&[reason]);
+        for reason in REJECTION_REASONS {
+            rejected_traffic.with_label_values(&[reason]);
         }
 
         let limits = m.counters("cluster_limit_reached_total", &["limit"], "Messages and streams dropped at a limit.");
@@ -264,7 +264,7 @@ impl ClusterMetrics {
                 &["key"],
                 "Batches dropped at a full queue; they are sent again.",
             ),
-            strangers_total: strangers,
+            strangers_total: rejected_traffic,
             malformed_total: m.counter("cluster_malformed_total", "Messages of members that could not be read."),
             limit_reached_total: limits,
             packets_sent_total: m.counter("cluster_packets_sent_total", "Datagrams sent."),
@@ -314,7 +314,7 @@ impl ClusterMetrics {
             ),
             alertmanagers: m.gauge("cluster_alertmanagers", "Live members that run Alertmanager."),
             alertmanager_reads_total: reads,
-            tls: TlsMetrics::new(&Maker(&Registry::new())),
+            tls: TlsMetrics::new(&MetricFactory(&Registry::new())),
         }
     }
 }
@@ -330,13 +330,13 @@ mod tests {
         let count = || registry.gather().iter().filter(|family| family.name().contains("_tls_transport_")).count();
         assert_eq!(count(), 0);
 
-        metrics.show_tls(&registry);
+        metrics.register_tls(&registry);
         metrics.tls.write_errors_total.with_label_values(&["packet"]).inc();
         assert_eq!(count(), 6);
     }
 
     #[test]
-    fn all_metrics_are_valid_and_new() {
+    fn new_metrics_are_registered_under_alertmanagers_names() {
         let registry = Registry::new();
         let metrics = ClusterMetrics::new(&registry);
         metrics.peer_info.with_label_values(&["a"]).set(1);

@@ -167,7 +167,7 @@ pub struct ClusterConfig {
     pub peers: Vec<String>,
     /// The [`View::resolved_addresses`] that the previous run saved. They stand in for host names that DNS cannot
     /// resolve now, and show which peers were removed from the flags.
-    pub found_before: Vec<Found>,
+    pub previous_addresses: Vec<ResolvedAddress>,
     pub label: String,
     /// The encryption keys. The first key encrypts, and any key decrypts. If there are none, traffic is not encrypted.
     pub keys: Vec<SecretKey>,
@@ -199,7 +199,7 @@ impl ClusterConfig {
             advertise: None,
             allow_public_address: false,
             peers: Vec::new(),
-            found_before: Vec::new(),
+            previous_addresses: Vec::new(),
             label: String::new(),
             keys: Vec::new(),
             tls: None,
@@ -324,20 +324,20 @@ pub struct View {
     pub replaced: Vec<String>,
     /// The addresses that `--cluster.peer` resolves to, without this node's own.
     pub configured: BTreeSet<SocketAddr>,
-    pub absent: Vec<Absent>,
+    pub memberless: Vec<MemberlessAddress>,
     /// The number of entries in the table of peers, including peers that have left.
-    pub peers_held: usize,
+    pub peer_table_len: usize,
     pub settled: bool,
     /// The end of the search for peers after this node's start. Until then, stale DNS answers may hide peers that the
     /// node has not reached. `None` once the search is over.
     pub search_until: Option<Instant>,
     /// The number of times that this process was paused for a second or more.
-    pub gaps: u64,
+    pub pause_count: u64,
     /// The error message if the peers have refused this node because its name is taken.
     pub refused: Option<String>,
     /// The lookup status of each `--cluster.peer` that is a host name.
-    pub names: Vec<LookedUp>,
-    pub found: Vec<Found>,
+    pub host_lookups: Vec<HostLookup>,
+    pub resolved_addresses: Vec<ResolvedAddress>,
     /// Whether `--cluster.peer` resolves, or may yet resolve, to a Carillon node other than this one.
     pub expects_peers: bool,
     /// Whether this node accepts only traffic that is encrypted with `--cluster.secret-file`.
@@ -348,7 +348,7 @@ pub struct View {
 
 /// An address that a `--cluster.peer` resolved to, with the node that answered there.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct ResolvedAddress {
     pub host: String,
     pub address: SocketAddr,
     /// The name of the node that answered at the address. Empty if the flag is an IP address and not a host name.
@@ -357,7 +357,7 @@ pub struct Found {
 
 /// An unreachable address from `--cluster.peer` at which no member is known, not even one that is down.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Absent {
+pub struct MemberlessAddress {
     pub address: SocketAddr,
     /// The name of the peer that had this address, and the time since it left. `None` if no peer is known to have had
     /// it.
@@ -366,7 +366,7 @@ pub struct Absent {
 
 /// The lookup status of a host name in `--cluster.peer`: how many addresses it resolves to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LookedUp {
+pub struct HostLookup {
     pub host: String,
     pub addresses: usize,
     /// Whether the last lookup failed. Any addresses are then from an earlier lookup.

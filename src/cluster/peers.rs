@@ -612,7 +612,7 @@ mod tests {
     }
 
     #[test]
-    fn a_departure_keeps_its_date_and_is_not_taken_after_the_timeout() {
+    fn an_imported_departure_keeps_its_time_and_is_ignored_after_the_timeout() {
         let left = Clock::system().monotonic();
         let now = left + Duration::from_secs(5);
         assert_eq!(hear(&mut peers(), WireState::Left, &[5000], now), Some(Status::Left(left)));

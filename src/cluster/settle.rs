@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_settled_when_all_peers_have_exchanged_state() {
+    fn a_node_settles_when_it_has_exchanged_state_with_all_peers() {
         let now = Instant::now();
         let mut settle = Settle::new(now, MINUTE, MINUTE);
         let wanted = addresses(2);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_a_search_only_for_names_that_may_lead_to_somebody_else() {
+    fn peers_are_searched_for_only_if_a_host_name_may_lead_to_another_node() {
         let now = Instant::now();
         let searches = |others, resolved, has_names| {
             let mut search = Search::new(now, MINUTE);

@@ -12,9 +12,9 @@ const AGAIN_AFTER: Duration = Duration::from_hours(1);
 /// Logs warnings about traffic that is rejected as not from this cluster. It remembers when each explanation was last
 /// logged, to limit the rate.
 #[derive(Debug, Default)]
-pub(super) struct Strangers(Mutex<BTreeMap<&'static str, Instant>>);
+pub(super) struct RejectedTrafficLog(Mutex<BTreeMap<&'static str, Instant>>);
 
-impl Strangers {
+impl RejectedTrafficLog {
     /// Logs that traffic from `from` was rejected, at most once an hour per reason. `reason` is a value of the label of
     /// `alertmanager_cluster_strangers_total`.
     pub fn log(&self, reason: &'static str, from: SocketAddr, now: Instant) {

@@ -128,7 +128,7 @@ struct Runtime {
     probe: Option<(Identity, u8, Instant)>,
     /// A ping that foca wants to send: its target, its number and the packet. It is held back until it is known to be
     /// necessary.
-    planned: Option<(Identity, u8, Bytes)>,
+    deferred_probe: Option<(Identity, u8, Bytes)>,
 }
 
 /// Deduplicates gossiped deltas and decides whether to forward them.
@@ -241,7 +241,7 @@ impl foca::Runtime<Identity> for &mut Runtime {
         if let Ok(header) = SwimCodec::header(data)
             && let Message::Ping(number) = header.message
         {
-            self.planned = Some((to, number, Bytes::copy_from_slice(data)));
+            self.deferred_probe = Some((to, number, Bytes::copy_from_slice(data)));
             return;
         }
 
@@ -295,7 +295,7 @@ impl Swim {
                 timers_made: 0,
                 out: Vec::new(),
                 probe: None,
-                planned: None,
+                deferred_probe: None,
             },
             inbox,
             config: *config,
@@ -329,7 +329,7 @@ impl Swim {
 
     /// Handles a SWIM packet and returns its sender, or `None` if the packet is malformed or the member table is full.
     /// `by_udp` says whether the packet came as a datagram.
-    pub fn packet(&mut self, packet: &[u8], direct: bool, now: Instant) -> Option<Identity> {
+    pub fn packet(&mut self, packet: &[u8], by_udp: bool, now: Instant) -> Option<Identity> {
         self.runtime.now = now;
         let Ok(header) = SwimCodec::header(packet) else {
             return None;
@@ -339,8 +339,8 @@ impl Swim {
             return None;
         }
 
-        let is_answer = self.runtime.take_answer(&header, direct);
-        if direct && header.dst == *self.foca.identity() {
+        let is_answer = self.runtime.take_answer(&header, by_udp);
+        if by_udp && header.dst == *self.foca.identity() {
             if self.last_datagram.len() >= MEMBERS_MAX {
                 self.last_datagram.clear();
             }
@@ -355,7 +355,7 @@ impl Swim {
         if is_answer {
             self.end_probe();
         }
-        self.send_planned_probe();
+        self.send_deferred_probe();
         Some(header.src)
     }
 
@@ -371,9 +371,9 @@ impl Swim {
 
     /// Sends the ping that was held back. If its target has just sent a datagram, acknowledges the ping locally
     /// instead.
-    fn send_planned_probe(&mut self) {
-        while let Some((to, number, packet)) = self.runtime.planned.take() {
-            match self.answer_in_place_of(&to, number, &packet) {
+    fn send_deferred_probe(&mut self) {
+        while let Some((to, number, packet)) = self.runtime.deferred_probe.take() {
+            match self.synthesize_ack(&to, number, &packet) {
                 Some(answer) if self.foca.handle_data(&answer, &mut self.runtime).is_ok() => self.end_probe(),
                 _ => {
                     self.runtime.probe = Some((to.clone(), number, self.runtime.now));
@@ -387,7 +387,7 @@ impl Swim {
 
     /// Builds the ack that `member` would send for the ping `probe`, if a recent datagram shows that `member` is alive.
     /// Returns `None` if the ping has to be sent.
-    fn answer_in_place_of(&self, member: &Identity, number: u8, probe: &[u8]) -> Option<Vec<u8>> {
+    fn synthesize_ack(&self, member: &Identity, number: u8, probe: &[u8]) -> Option<Vec<u8>> {
         // Piggybacked updates must be sent in any case.
         let has_updates = SwimCodec::bare_header(probe).is_none();
         if has_updates {
@@ -456,7 +456,7 @@ impl Swim {
             self.fire(timer);
         }
 
-        self.send_planned_probe();
+        self.send_deferred_probe();
     }
 
     fn fire(&mut self, timer: Timer<Identity>) {
@@ -515,7 +515,7 @@ impl Swim {
             _ => {}
         }
 
-        self.send_planned_probe();
+        self.send_deferred_probe();
     }
 
     /// Marks a member as a suspect. foca starts the timer that declares it down only when a ping goes unanswered.
@@ -550,16 +550,16 @@ impl Swim {
         self.runtime.now = now;
         // Fails only if a packet has no room.
         let _ = self.foca.gossip(&mut self.runtime);
-        self.send_planned_probe();
+        self.send_deferred_probe();
     }
 
     /// Merges `members`, a peer's member table, into this node's.
     pub fn apply(&mut self, members: Vec<WireMember>, now: Instant) {
         self.runtime.now = now;
-        let room = MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len());
-        let members = members.into_iter().take(room.max(1)).map(WireMember::into_foca);
+        let free_slots = MEMBERS_MAX.saturating_sub(self.foca.iter_membership_state().len());
+        let members = members.into_iter().take(free_slots.max(1)).map(WireMember::into_foca);
         let _ = self.foca.apply_many(members, true, &mut self.runtime);
-        self.send_planned_probe();
+        self.send_deferred_probe();
     }
 
     /// Returns all members except this node, including those that are down.
@@ -592,7 +592,7 @@ impl Swim {
     pub fn remove(&mut self, identity: Identity, now: Instant) {
         self.runtime.now = now;
         let _ = self.foca.apply_many(std::iter::once(foca::Member::down(identity)), false, &mut self.runtime);
-        self.send_planned_probe();
+        self.send_deferred_probe();
     }
 }
 
@@ -620,7 +620,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delta_that_came_another_way_before_is_passed_on_once_and_is_not_merged_again() {
+    fn a_gossiped_delta_that_already_came_over_tcp_is_forwarded_once_and_not_merged_again() {
         let mut inbox = Inbox::new(1);
         let delta = Delta { origin: 2, number: 7, kind: 0, key: 0, version: 0, record: Blob(Bytes::new()) };
         let sender = Identity::new("b", std::net::SocketAddr::from(([127, 0, 0, 1], 1)), 0);

@@ -6,7 +6,7 @@ use std::{net::SocketAddr, sync::LazyLock, time::Duration};
 use carillon::{
     base::clock::Clock,
     cluster::memberlist::{
-        Guest, META, Output,
+        META, MemberTable, Output,
         wire::{FullState, Message, Part, StreamMessage},
     },
 };
@@ -18,7 +18,7 @@ use crate::{
 };
 
 pub struct Memberlist {
-    guest: Guest,
+    guest: MemberTable,
     now: Instant,
 }
 
@@ -91,7 +91,7 @@ impl Target for Memberlist {
 
     fn new() -> Self {
         let now = Clock::system().monotonic();
-        Memberlist { guest: Guest::new("am-b", address(12), 1, META, now), now }
+        Memberlist { guest: MemberTable::new("am-b", address(12), 1, META, now), now }
     }
 
     fn make(rng: &mut Rng) -> Case {

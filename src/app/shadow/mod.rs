@@ -33,7 +33,7 @@ use super::{
     rehearsal,
 };
 use crate::{
-    base::{storage::Untouched, tasks::lasting},
+    base::{storage::DryRunDisk, tasks::lasting},
     config::{Loaded, server_flags::Options},
     history::{decision_log::DecisionsConfig, shadow::ShadowLog},
     net::web_file::WebFile,
@@ -134,7 +134,7 @@ impl Shadow {
 /// proxy may answer anything for a server that is down, but hardly that the password is wrong.
 fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
     let is_denied = matches!(error.of_request(), Some(RequestError::Denied { .. }));
-    !is_denied && Untouched::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))
+    !is_denied && DryRunDisk::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))
 }
 
 fn asks_for_login(options: &Options) -> bool {

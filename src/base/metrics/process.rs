@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn unlimited_is_a_number() {
+    fn an_unlimited_resource_limit_is_reported_as_a_huge_number() {
         let limits = "Limit  Soft Hard Units\nMax open files            1024                 4096                 files\nMax address space         unlimited            unlimited            bytes\n";
         assert_eq!(limit(limits, "Max open files"), Some(1024.0));
         assert!(limit(limits, "Max address space").is_some_and(|v| v > 1e19));

@@ -33,7 +33,7 @@ impl Reports {
 
 /// Returns the name under which to keep the damaged file `name`: `NAME.damaged`, followed by a number if `exists` says
 /// that this name is taken.
-pub(super) fn aside(name: &str, exists: impl Fn(&str) -> bool) -> String {
+pub(super) fn damaged_file_name(name: &str, exists: impl Fn(&str) -> bool) -> String {
     let first = format!("{name}.damaged");
     if !exists(&first) {
         return first;

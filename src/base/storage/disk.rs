@@ -168,7 +168,7 @@ impl Directory {
     /// # Errors
     /// Fails if `path` cannot be a directory, for example because there is a file of that name.
     pub fn create(path: &Path) -> Result<Self, OpenError> {
-        Self::after(fs::create_dir_all(path), path)
+        Self::from_create_result(fs::create_dir_all(path), path)
     }
 
     /// Uses the directory `path` without creating it. Fails in the same cases as [`Directory::create`].
@@ -179,10 +179,10 @@ impl Directory {
         } else {
             path.metadata().map(drop)
         };
-        Self::after(outcome, path)
+        Self::from_create_result(outcome, path)
     }
 
-    fn after(creating: io::Result<()>, path: &Path) -> Result<Self, OpenError> {
+    fn from_create_result(creating: io::Result<()>, path: &Path) -> Result<Self, OpenError> {
         match creating {
             Err(source) if !may_recover(&source) => Err(OpenError::Create { path: path.display().to_string(), source }),
             _ => Ok(Directory { path: path.to_owned(), lock: Arc::default() }),
@@ -290,7 +290,7 @@ impl Directory {
 
     /// Syncs the directory, which makes earlier renames durable. Errors are ignored, because some file systems cannot
     /// sync a directory.
-    fn sync_names(&self) {
+    fn sync_directory(&self) {
         if let Ok(directory) = File::open(&self.path) {
             let _ = directory.sync_all();
         }
@@ -328,7 +328,7 @@ impl SmallFiles for Directory {
         let written = write_synced(&temporary, fill);
         match written.and_then(|size| fs::rename(&temporary, self.file(name)).map(|()| size)) {
             Ok(size) => {
-                self.sync_names();
+                self.sync_directory();
                 Ok(size)
             }
             Err(error) => {
@@ -351,7 +351,7 @@ impl Disk for Directory {
         if !path.try_exists()? {
             drop(self.new_database(builder)?);
             fs::rename(self.file(NEW_DATABASE), &path)?;
-            self.sync_names();
+            self.sync_directory();
         }
 
         let file = self.as_owner(DATABASE, |path| File::options().read(true).write(true).open(path))?;
@@ -388,11 +388,11 @@ impl Disk for Directory {
 
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>> {
         let path = self.file(DATABASE);
-        let aside = super::damage::aside(DATABASE, |name| self.file(name).exists());
+        let aside = super::damage::damaged_file_name(DATABASE, |name| self.file(name).exists());
         let kept = if keep_old { optional(fs::rename(&path, self.file(&aside)))? } else { None };
 
         fs::rename(self.file(NEW_DATABASE), path)?;
-        self.sync_names();
+        self.sync_directory();
         Ok(kept.map(|()| self.path_of(&aside)))
     }
 
@@ -409,7 +409,7 @@ impl Disk for Directory {
                 file.write_all(&PAGE[..PAGE.len().min(JOURNAL_BYTES - start)])?;
             }
             file.sync_all()?;
-            self.sync_names();
+            self.sync_directory();
         }
 
         Ok(Box::new(FileBackend::new(file).map_err(io::Error::other)?))

@@ -162,7 +162,7 @@ impl Engine {
             reports,
         };
 
-        let failure = match guarded(|| checked(engine.disk.open_database(&builder())?)) {
+        let failure = match catch_panic(|| checked(engine.disk.open_database(&builder())?)) {
             Ok(database) => {
                 engine.database = Some(database);
                 engine.read_journal()?;
@@ -188,7 +188,7 @@ impl Engine {
             return Ok((self, Some(reason)));
         };
 
-        match guarded(|| Ok(builder().create_with_backend(file)?)) {
+        match catch_panic(|| Ok(builder().create_with_backend(file)?)) {
             Ok(copy) => self.copy = Some(copy),
             // The disk's error is the one to report, since it kept the file from being repaired.
             Err(_) => return Err(OpenError::Unusable { path, reason }),
@@ -203,11 +203,11 @@ impl Engine {
     fn open_damaged(mut self, path: String, reason: String) -> Result<(Self, Option<String>), OpenError> {
         let file = self.disk.database_overlay().map_err(|source| OpenError::Read { path: path.clone(), source })?;
         let file = file.unwrap_or_else(|| Overlay::of_bytes(Vec::new()));
-        self.copy = guarded(|| Ok(builder().create_with_backend(file)?)).ok();
+        self.copy = catch_panic(|| Ok(builder().create_with_backend(file)?)).ok();
         if let Some(copy) = &mut self.copy {
             // This check is expected to fail, and after that redb does not write to the copy any more. A write, even on
             // close, could abort the process.
-            let _ = guarded(|| Ok(copy.check_integrity()?));
+            let _ = catch_panic(|| Ok(copy.check_integrity()?));
         }
 
         let extent = if self.copy.is_some() { "some" } else { "all" };
@@ -221,8 +221,8 @@ impl Engine {
         let path = || self.disk.path_of(JOURNAL);
         let bytes = self.disk.journal_bytes().map_err(|source| OpenError::Read { path: path(), source })?;
         self.applied = match self.database.as_ref().or(self.copy.as_ref()) {
-            Some(database) => guarded(|| read_applied(database))
-                .or_else(|error| self.lose("its place in the journal", &error).map(|()| 0))?,
+            Some(database) => catch_panic(|| read_applied(database))
+                .or_else(|error| self.report_loss("its place in the journal", &error).map(|()| 0))?,
             None => 0,
         };
 
@@ -256,15 +256,15 @@ impl Engine {
         };
 
         if let Some(database) = self.database.as_ref().or(self.copy.as_ref()) {
-            guarded(|| read_each(database, table, &mut take_merged))
-                .unwrap_or_else(|error| self.lose(&format!("the rest of the table {table:?}"), &error))?;
+            catch_panic(|| read_each(database, table, &mut take_merged))
+                .unwrap_or_else(|error| self.report_loss(&format!("the rest of the table {table:?}"), &error))?;
         }
         newer.try_for_each(|(key, value)| take_value(key, value, take))
     }
 
     /// Reports that `part` of a damaged database could not be read, and lets the start go on. If the file has passed
     /// its integrity check, the disk is at fault instead, and an error is returned.
-    fn lose(&self, part: &str, error: &EngineError) -> Result<(), OpenError> {
+    fn report_loss(&self, part: &str, error: &EngineError) -> Result<(), OpenError> {
         let path = self.disk.path_of(DATABASE);
         if self.damage.is_none() {
             return Err(OpenError::Unusable { path, reason: error.to_string() });
@@ -282,7 +282,7 @@ impl Engine {
             return;
         }
 
-        let compacted = guarded(|| {
+        let compacted = catch_panic(|| {
             let transaction = database.begin_write()?;
             let stats = transaction.stats()?;
             transaction.abort()?;
@@ -343,7 +343,7 @@ impl Engine {
     /// number of the last journal frame that the database contains afterwards.
     fn apply(&self, batch: &Batch, number: u64, sources: &Sources) -> Result<(), EngineError> {
         let database = self.database.as_ref().ok_or(EngineError::Closed)?;
-        guarded(|| {
+        catch_panic(|| {
             let transaction = database.begin_write()?;
             write_changes(&transaction, self.unapplied.iter().map(|((table, key), value)| (*table, &**key, value)))?;
             write_changes(&transaction, batch.changes.iter().map(|(table, key, value)| (*table, &**key, value)))?;
@@ -363,7 +363,7 @@ impl Engine {
             return Ok(());
         }
 
-        match guarded(|| Ok(self.disk.open_database(&builder())?)) {
+        match catch_panic(|| Ok(self.disk.open_database(&builder())?)) {
             Ok(database) => {
                 self.database = Some(database);
                 self.copy = None;
@@ -386,7 +386,7 @@ impl Engine {
             return Err(io::Error::other(reason.clone()).into());
         }
 
-        self.database = Some(guarded(|| Ok(self.disk.new_database(&builder())?))?);
+        self.database = Some(catch_panic(|| Ok(self.disk.new_database(&builder())?))?);
         batch.stale = Table::ALL.to_vec();
         self.applied = 0;
         self.apply(batch, batch.journaled.number, sources)?;
@@ -437,12 +437,12 @@ impl FromAny for DatabaseError {
 
 /// Runs `work`, and turns a panic into an error. A damaged file can make redb panic, and the writer has to keep
 /// running.
-fn guarded<T>(work: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
+fn catch_panic<T>(work: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or(Err(EngineError::Panicked))
 }
 
 fn discard(database: Option<Database>) {
-    let _ = guarded(|| {
+    let _ = catch_panic(|| {
         drop(database);
         Ok(())
     });

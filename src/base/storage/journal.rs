@@ -236,19 +236,19 @@ pub(super) struct Unwritten {
     changes: Vec<(Table, Changes)>,
     bytes: usize,
     /// Whether the changes were too large for the journal. They are then written only to the database.
-    is_too_much: bool,
+    has_overflowed: bool,
 }
 
 impl Unwritten {
     pub fn add(&mut self, table: Table, changes: &Changes) {
-        if self.is_too_much || changes.is_empty() {
+        if self.has_overflowed || changes.is_empty() {
             return;
         }
 
         let bytes = changes.iter().map(|(key, value)| key.len() + queue::value_size(value)).sum::<usize>();
         self.bytes += bytes;
         if bytes > FRAME_BYTES_MAX || self.bytes > JOURNAL_BYTES {
-            *self = Unwritten { is_too_much: true, ..Unwritten::default() };
+            *self = Unwritten { has_overflowed: true, ..Unwritten::default() };
         } else {
             self.changes.push((table, changes.clone()));
         }
@@ -286,7 +286,7 @@ impl Journal {
     /// Appends the changes in `unwritten` if there is room for them. They then survive the end of the process, but not
     /// yet a loss of power.
     pub fn write(&mut self, unwritten: Unwritten) {
-        self.has_gap |= unwritten.is_too_much;
+        self.has_gap |= unwritten.has_overflowed;
         for (table, changes) in unwritten.changes {
             if !self.has_gap && !self.try_append(table, &changes) {
                 self.has_gap = true;
@@ -473,7 +473,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_damaged_frame_is_reported_and_costs_no_other(at in 0..200usize, with in 1..=255u8) {
+        fn a_damaged_frame_is_reported_and_the_other_frames_are_read(at in 0..200usize, with in 1..=255u8) {
             let first = frame(1, Table::Log, &changes(7)).unwrap().len();
             let mut bytes = file(&[(1, 7), (2, 9)]);
             let at = at % bytes.len();

@@ -19,9 +19,9 @@ use crate::base::random::Random;
 
 const RENEWAL: Duration = Duration::from_secs(1);
 /// The number of missed renewals after which a lease is stale, that is, left behind by a crash.
-const MISSED_MAX: u32 = 4;
+const MISSED_RENEWALS_MAX: u32 = 4;
 /// The time that the logging thread gets to write its last line before the process exits.
-const LAST_WORDS: Duration = Duration::from_millis(50);
+const LAST_LOG_LINE_WAIT: Duration = Duration::from_millis(50);
 
 /// Ownership of a data directory, shown by a file that a thread keeps rewriting. Dropping it removes the file.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl Lease {
     /// lease. After a crash, this blocks for a few seconds until the old lease is stale.
     pub fn take(path: PathBuf) -> io::Result<Option<Self>> {
         if let Ok(seen) = fs::read(&path) {
-            for _ in 0..MISSED_MAX {
+            for _ in 0..MISSED_RENEWALS_MAX {
                 thread::sleep(RENEWAL);
                 if !fs::read(&path).is_ok_and(|now| now == seen) {
                     return Ok(None);
@@ -98,7 +98,7 @@ fn is_taken(path: &Path, owner: &str) -> bool {
 fn renew(path: &Path, owner: &str, count: u64) {
     if is_taken(path, owner) {
         tracing::error!(component = "store", file = %path.display(), "another process has taken the data directory over; exiting");
-        thread::sleep(LAST_WORDS);
+        thread::sleep(LAST_LOG_LINE_WAIT);
         // A clean shutdown would write to the files of the other process.
         std::process::exit(1);
     }

@@ -31,7 +31,7 @@ struct Image {
     cycle: u64,
     failure: Option<io::ErrorKind>,
     /// The number of writes that still succeed before `failure` applies.
-    grace: u64,
+    writes_before_failure: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,10 +73,10 @@ impl MemoryDisk {
 
     /// Makes every write fail with `failure`, after `writes_before_failure` more writes have succeeded. `None` repairs
     /// the disk.
-    pub fn fail(&self, failure: Option<io::ErrorKind>, grace: u64) {
+    pub fn fail(&self, failure: Option<io::ErrorKind>, writes_before_failure: u64) {
         let mut image = self.image();
         image.failure = failure;
-        image.grace = grace;
+        image.writes_before_failure = writes_before_failure;
     }
 
     /// Blocks every access to the disk until the returned sender is dropped, at most for `limit`.
@@ -100,9 +100,9 @@ impl MemoryDisk {
     pub fn lose_power(&self, mut survives: impl FnMut() -> bool) {
         let mut image = self.image();
         image.cycle += 1;
-        image.journal.settle(&mut survives);
+        image.journal.apply_power_loss(&mut survives);
         for database in &mut image.databases {
-            database.settle(&mut survives);
+            database.apply_power_loss(&mut survives);
         }
     }
 
@@ -163,7 +163,7 @@ impl FileImage {
     }
 
     /// Simulates a loss of power: keeps the unsynced pieces that `survives` picks, and drops the others.
-    fn settle(&mut self, survives: &mut impl FnMut() -> bool) {
+    fn apply_power_loss(&mut self, survives: &mut impl FnMut() -> bool) {
         if self.bytes.is_none() {
             return;
         }
@@ -199,10 +199,10 @@ impl Image {
     }
 
     fn may_write(&mut self) -> io::Result<()> {
-        match (self.failure, self.grace.checked_sub(1)) {
+        match (self.failure, self.writes_before_failure.checked_sub(1)) {
             (None, _) => Ok(()),
             (Some(_), Some(left)) => {
-                self.grace = left;
+                self.writes_before_failure = left;
                 Ok(())
             }
             (Some(failure), None) => Err(failure.into()),
@@ -353,7 +353,7 @@ impl Disk for MemoryDisk {
             return Ok(None);
         }
 
-        let name = super::damage::aside(DATABASE, |name| image.files.contains_key(name));
+        let name = super::damage::damaged_file_name(DATABASE, |name| image.files.contains_key(name));
         image.files.insert(name.clone(), bytes);
         Ok(Some(name))
     }

@@ -51,7 +51,7 @@ pub use memory::MemoryDisk;
 pub use overlay::Overlay;
 use snapshot::{Salvaged, SnapshotError, Stored};
 use tokio::sync::oneshot;
-pub use untouched::Untouched;
+pub use untouched::DryRunDisk;
 use writer::Shared;
 
 use crate::base::{clock::Clock, metrics::Metrics};
@@ -160,7 +160,7 @@ impl Durable {
         (sender, Durable(receiver))
     }
 
-    fn settled(result: Result<(), WriteError>) -> Durable {
+    fn ready(result: Result<(), WriteError>) -> Durable {
         let (sender, durable) = Durable::pending();
         // Cannot fail, since the receiver still exists.
         let _ = sender.send(result);
@@ -354,7 +354,7 @@ impl Store {
     fn keep_copy(&self, name: &str, bytes: &[u8]) -> String {
         let has_other =
             |name: &str| self.disk().read(name).is_ok_and(|other| other.is_some_and(|other| other != bytes));
-        let copy = damage::aside(name, has_other);
+        let copy = damage::damaged_file_name(name, has_other);
 
         match self.disk().replace(&copy, &mut |out| out.write_all(bytes)) {
             Ok(_) => format!("it is kept as {copy}"),

@@ -140,7 +140,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_reads_as_a_file_with_the_same_writes(
+        fn an_overlay_reads_like_a_file_with_the_same_writes(
             steps in prop::collection::vec((0..20_000usize, 0..9_000usize, any::<u8>(), any::<bool>()), 1..12),
         ) {
             let mut plain: Vec<u8> = (0..10_000u32).map(|at| at.to_le_bytes()[0] | 1).collect();

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn encoded_records_are_decoded_unchanged() {
         let records = [Timestamp { seconds: 1, nanos: 2 }, Timestamp::default(), Timestamp { seconds: -5, nanos: 0 }];
         assert_eq!(decode::<Timestamp>(&file(&records)).unwrap(), records);
     }

@@ -119,7 +119,7 @@ async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
         let disk = MemoryDisk::new();
         let mut acknowledged: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>> = BTreeMap::new();
 
-        for _life in 0..3 {
+        for _run in 0..3 {
             let store = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             check(&store, &acknowledged, seed);
             let memory = Memory::of(&store);
@@ -171,8 +171,8 @@ async fn load(
             let known = (table, key.into_vec());
             // A change that is not acknowledged may or may not be there after the crash.
             acknowledged.remove(&known);
-            let is_settled = (table != Table::Alerts || flushed.is_some()) && durable.await.is_ok();
-            if is_settled {
+            let is_acknowledged = (table != Table::Alerts || flushed.is_some()) && durable.await.is_ok();
+            if is_acknowledged {
                 acknowledged.insert(known, value);
             }
         }
@@ -335,7 +335,7 @@ async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_unreadable_database_is_set_aside_and_the_journal_still_counts() {
+async fn each_unreadable_database_is_renamed_and_the_journal_is_still_replayed() {
     let disk = MemoryDisk::new();
     for (bytes, aside) in
         [(vec![0xAA; 20_000], "carillon.redb.damaged"), (b"short".to_vec(), "carillon.redb.damaged.2")]
@@ -442,8 +442,8 @@ async fn a_first_start_that_is_interrupted_at_any_moment_can_be_repeated() {
 
 #[tokio::test]
 async fn on_a_real_directory_only_one_server_starts_and_files_are_replaced_whole() {
-    let place = tempfile::tempdir().unwrap();
-    let path = place.path().join("deep").join("er");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let path = temp_dir.path().join("deep").join("er");
     let store = Store::open(&path, metrics()).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
     let error = Store::open_within(&path, &metrics(), Duration::from_millis(200)).err().unwrap().to_string();
@@ -465,23 +465,23 @@ async fn on_a_real_directory_only_one_server_starts_and_files_are_replaced_whole
 
 #[tokio::test]
 async fn a_directory_stays_locked_while_its_database_is_closed() {
-    let place = tempfile::tempdir().unwrap();
-    let directory = Directory::create(place.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = Directory::create(temp_dir.path()).unwrap();
     drop(directory.open_database(&redb::Builder::new()).unwrap());
-    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+    assert!(matches!(Store::open_within(temp_dir.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
     drop(directory);
-    assert!(Store::open(place.path(), metrics()).is_ok());
+    assert!(Store::open(temp_dir.path(), metrics()).is_ok());
 }
 
 #[tokio::test]
 async fn a_volume_with_locks_gets_no_lease_but_the_lock_that_earlier_releases_look_for() {
-    let place = tempfile::tempdir().unwrap();
-    let earlier = std::fs::File::open(place.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let earlier = std::fs::File::open(temp_dir.path()).unwrap();
     earlier.try_lock().unwrap();
-    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+    assert!(matches!(Store::open_within(temp_dir.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
     earlier.unlock().unwrap();
 
-    let store = Store::open(place.path(), metrics()).unwrap();
+    let store = Store::open(temp_dir.path(), metrics()).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
     assert!(earlier.try_lock().is_err());
 
@@ -492,25 +492,25 @@ async fn a_volume_with_locks_gets_no_lease_but_the_lock_that_earlier_releases_lo
 
 #[tokio::test]
 async fn the_lease_of_a_machine_without_locks_keeps_out_one_that_has_them() {
-    let place = tempfile::tempdir().unwrap();
-    let lease = lease::Lease::take(place.path().join("carillon.lease")).unwrap();
-    assert!(matches!(Store::open_within(place.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+    let temp_dir = tempfile::tempdir().unwrap();
+    let lease = lease::Lease::take(temp_dir.path().join("carillon.lease")).unwrap();
+    assert!(matches!(Store::open_within(temp_dir.path(), &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
 
     drop(lease);
-    assert!(Store::open_within(place.path(), &metrics(), Duration::ZERO).is_ok());
+    assert!(Store::open_within(temp_dir.path(), &metrics(), Duration::ZERO).is_ok());
 }
 
 #[tokio::test]
 async fn a_start_waits_for_a_process_that_is_ending() {
-    let place = tempfile::tempdir().unwrap();
-    let directory = Directory::create(place.path()).unwrap();
+    let temp_dir = tempfile::tempdir().unwrap();
+    let directory = Directory::create(temp_dir.path()).unwrap();
     let database = directory.open_database(&redb::Builder::new()).unwrap();
     let ending = std::thread::spawn(move || {
         std::thread::sleep(3 * LOCK_POLL);
         drop((database, directory));
     });
 
-    let store = Store::open(place.path(), metrics()).unwrap();
+    let store = Store::open(temp_dir.path(), metrics()).unwrap();
     store.put(Table::Silences, key(1), vec![1]).await.unwrap();
     ending.join().unwrap();
 }
@@ -544,8 +544,8 @@ async fn callers_do_not_wait_for_a_disk_that_hangs() {
 
 #[tokio::test]
 async fn a_file_in_place_of_the_directory_stops_the_start() {
-    let place = tempfile::tempdir().unwrap();
-    let file = place.path().join("file");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let file = temp_dir.path().join("file");
     std::fs::write(&file, b"").unwrap();
     assert!(matches!(Store::open(&file.join("data"), metrics()), Err(OpenError::Create { .. })));
 }

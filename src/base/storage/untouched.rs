@@ -7,19 +7,19 @@ use redb::{Builder, Database, DatabaseError, StorageBackend};
 
 use super::{Directory, Disk, FileTimes, OpenError, Overlay, SmallFiles, disk::Fill, journal::JOURNAL_BYTES};
 
-pub struct Untouched(Directory);
+pub struct DryRunDisk(Directory);
 
-impl Untouched {
+impl DryRunDisk {
     /// Opens the storage path `path` without creating, changing or locking it.
     ///
     /// # Errors
     /// Fails in the same cases as [`Directory::create`].
     pub fn new(path: &Path) -> Result<Self, OpenError> {
-        Directory::uncreated(path).map(Untouched)
+        Directory::uncreated(path).map(DryRunDisk)
     }
 }
 
-impl SmallFiles for Untouched {
+impl SmallFiles for DryRunDisk {
     fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
         self.0.read(name)
     }
@@ -34,7 +34,7 @@ impl SmallFiles for Untouched {
     }
 }
 
-impl Disk for Untouched {
+impl Disk for DryRunDisk {
     fn open_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {
         match self.database_overlay()? {
             Some(file) => builder.create_with_backend(file),

@@ -306,7 +306,7 @@ impl Shared {
     fn note_success(&self) {
         self.metrics.store_commits_total.inc();
         let mut state = self.state.lock();
-        self.show_length(&state);
+        self.update_queue_gauge(&state);
         state.failures = 0;
 
         if state.degraded.take().is_some() {
@@ -322,7 +322,7 @@ impl Shared {
         let mut state = self.state.lock();
         state.queue.put_back(batch);
         waiters.append(&mut state.queue.take_waiters());
-        self.show_length(&state);
+        self.update_queue_gauge(&state);
         self.degrade(&mut state, &reason);
         drop(state);
 
@@ -358,20 +358,20 @@ impl Shared {
         self.start_timer.notify_one();
     }
 
-    fn show_length(&self, state: &State) {
+    fn update_queue_gauge(&self, state: &State) {
         self.metrics.store_queue_length.set(i64::try_from(state.queue.len()).unwrap_or(i64::MAX));
     }
 
     pub fn write(&self, table: Table, changes: Changes) -> Durable {
         let mut state = self.state.lock();
         if let Err(error) = self.enqueue(&mut state, table, changes) {
-            return Durable::settled(Err(error));
+            return Durable::ready(Err(error));
         }
 
         let (waiter, durable) = Durable::pending();
         if let Some(reason) = &state.degraded {
             if table != Table::Silences {
-                return Durable::settled(Err(WriteError::Disk(Arc::clone(reason))));
+                return Durable::ready(Err(WriteError::Disk(Arc::clone(reason))));
             }
             // An operator is waiting for the silence, and the disk may work again by now, so retry at once.
             state.queue.wait(waiter);
@@ -409,7 +409,7 @@ impl Shared {
         }
 
         let refused = state.queue.put(table, changes);
-        self.show_length(state);
+        self.update_queue_gauge(state);
         if refused > 0 {
             self.metrics.store_queue_full_total.inc_by(refused as u64);
             return Err(WriteError::QueueFull);
@@ -440,7 +440,7 @@ impl Shared {
         let (waiter, durable) = Durable::pending();
         let mut state = self.state.lock();
         if state.stopped {
-            return Durable::settled(Err(WriteError::Closed));
+            return Durable::ready(Err(WriteError::Closed));
         }
 
         state.queue.wait_for_all(waiter);

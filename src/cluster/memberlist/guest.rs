@@ -33,7 +33,7 @@ const PINGS_MAX: usize = 4096;
 
 /// This node's state in a memberlist cluster: its own entry, the other members and the pings in flight.
 #[derive(Debug)]
-pub struct Guest {
+pub struct MemberTable {
     own: Node,
     members: BTreeMap<String, Remote>,
     /// The unanswered pings by sequence number, each with the time at which it was sent. Acks are matched by number and
@@ -126,13 +126,13 @@ impl Remote {
     }
 }
 
-impl Guest {
+impl MemberTable {
     /// Creates a table that holds only this node. A Carillon node passes [`META`] as `meta`. With any other value, the
     /// table probes all members, as an Alertmanager does.
     #[must_use]
     pub fn new(name: &str, address: SocketAddr, incarnation: u32, meta: &[u8], now: Instant) -> Self {
         let own = Node { name: name.to_owned(), address, incarnation, meta: meta.to_vec(), versions: VERSIONS };
-        Guest {
+        MemberTable {
             own,
             members: BTreeMap::new(),
             pings: BTreeMap::new(),

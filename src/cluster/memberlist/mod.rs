@@ -18,4 +18,4 @@ pub mod wire;
 #[allow(clippy::disallowed_methods, reason = "tests need a moment to start from")]
 mod tests;
 
-pub use self::guest::{Guest, META, Output, Remote};
+pub use self::guest::{META, MemberTable, Output, Remote};

@@ -65,7 +65,7 @@ pub(in crate::cluster) enum StreamEvent {
 /// answers.
 pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(), StreamError> {
     let nodes = members(env, Vec::new()).await?;
-    let (nodes, state) = swap(env, to, || own_state(env, false, nodes)).await?;
+    let (nodes, state) = call_push_pull(env, to, || own_state(env, false, nodes)).await?;
     let is_alertmanager = is_alertmanager_at(to, &nodes);
 
     members(env, nodes).await?;
@@ -77,7 +77,7 @@ pub(in crate::cluster) async fn push_pull(env: &Env, to: SocketAddr) -> Result<(
 /// Fetches and merges the state of the Alertmanager at `to`, without sending any. Returns the state's size in bytes.
 pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize, StreamError> {
     let request = || StreamMessage::PushPull { join: false, nodes: Vec::new(), state: FullState::default() };
-    let (nodes, state) = swap(env, to, request).await?;
+    let (nodes, state) = call_push_pull(env, to, request).await?;
 
     members(env, nodes).await?;
     let changed = merge_state(env, &state).await;
@@ -88,7 +88,7 @@ pub(in crate::cluster) async fn read(env: &Env, to: SocketAddr) -> Result<usize,
 
 /// Tells the Alertmanager at `to` that this node has left. All records are sent along, since some may still be queued.
 pub(in crate::cluster) async fn leave(env: &Env, to: SocketAddr, own: Node) -> Result<(), StreamError> {
-    swap(env, to, || own_state(env, false, vec![(own, NodeState::Left)])).await.map(drop)
+    call_push_pull(env, to, || own_state(env, false, vec![(own, NodeState::Left)])).await.map(drop)
 }
 
 /// Sends the records in `part` to `to`, and waits until the other side has closed the stream. The protocol has no other
@@ -96,7 +96,7 @@ pub(in crate::cluster) async fn leave(env: &Env, to: SocketAddr, own: Node) -> R
 pub(in crate::cluster) async fn send(env: &Env, to: SocketAddr, part: Part) -> Result<(), StreamError> {
     count_sent(env, UPDATE, part.data.len());
 
-    limited(env, async {
+    with_tcp_timeout(env, async {
         let mut stream = request(env, to, || StreamMessage::User(part)).await?;
         match stream.read_u8().await {
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(()),
@@ -127,8 +127,8 @@ pub(in crate::cluster) async fn serve(
         received.clear();
     }
 
-    let request = limited(env, receive(env, &mut stream, received, &env.config.label)).await?;
-    if env.seal.is_on() {
+    let request = with_tcp_timeout(env, receive(env, &mut stream, received, &env.config.label)).await?;
+    if env.keyring.encrypts() {
         env.reject_alertmanager(from);
         return Ok(());
     }
@@ -137,7 +137,7 @@ pub(in crate::cluster) async fn serve(
         StreamMessage::PushPull { join, nodes, state } => {
             let own_nodes = members(env, nodes).await?;
             let answer = own_state(env, join, own_nodes).encode("");
-            let written = limited(env, write(env, &mut stream, &answer)).await;
+            let written = with_tcp_timeout(env, write(env, &mut stream, &answer)).await;
             merge_state(env, &state).await;
             written
         }
@@ -147,7 +147,7 @@ pub(in crate::cluster) async fn serve(
             Ok(())
         }
         StreamMessage::Ping(ping) => match ask_node(env, |reply| StreamEvent::Ping(ping, reply)).await? {
-            Some(ack) => limited(env, write(env, &mut stream, &StreamMessage::Ack(ack).encode(""))).await,
+            Some(ack) => with_tcp_timeout(env, write(env, &mut stream, &StreamMessage::Ack(ack).encode(""))).await,
             None => Ok(()),
         },
         StreamMessage::Ack(_) | StreamMessage::Error(_) => Err(StreamError::Malformed),
@@ -191,7 +191,7 @@ async fn ask_node<T>(env: &Env, event: impl FnOnce(oneshot::Sender<T>) -> Stream
     replied.await.map_err(|_| io::Error::other("this node is not a member").into())
 }
 
-async fn swap(
+async fn call_push_pull(
     env: &Env,
     to: SocketAddr,
     message: impl FnOnce() -> StreamMessage,
@@ -208,7 +208,7 @@ async fn call(
     to: SocketAddr,
     message: impl FnOnce() -> StreamMessage,
 ) -> Result<StreamMessage, StreamError> {
-    limited(env, async {
+    with_tcp_timeout(env, async {
         let mut stream = request(env, to, message).await?;
         receive(env, &mut stream, Vec::new(), "").await
     })
@@ -232,7 +232,7 @@ async fn request(
     Ok(stream)
 }
 
-pub(super) async fn limited<T>(
+pub(super) async fn with_tcp_timeout<T>(
     env: &Env,
     work: impl Future<Output = Result<T, StreamError>>,
 ) -> Result<T, StreamError> {
@@ -260,8 +260,8 @@ async fn receive(
                 env.limit_reached("memberlist_state");
                 return Err(io::Error::other(WireError::TooLarge).into());
             }
-            Err(WireError::Label) => return Err(env.stranger("label")),
-            Err(WireError::Malformed) => return Err(env.stranger("foreign")),
+            Err(WireError::Label) => return Err(env.count_rejected("label")),
+            Err(WireError::Malformed) => return Err(env.count_rejected("foreign")),
         }
 
         received.reserve(READ_STEP_BYTES);

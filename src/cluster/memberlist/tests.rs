@@ -6,7 +6,7 @@ use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
 use tokio::time::Instant;
 
 use super::{
-    Guest, META, Output,
+    META, MemberTable, Output,
     msgpack::{Fields, MapWriter},
     wire::{Ack, FullState, Message, Node, NodeState, Part, Ping, Report, StreamMessage, VERSIONS, WireError},
 };
@@ -102,7 +102,7 @@ proptest! {
         announced in vec(("me|[a-z]{1,40}", any::<u32>(), vec(any::<u8>(), 0..9)), 0..12),
         records in vec(vec(any::<u8>(), 0..300), 0..3),
     ) {
-        let (mut guest, now) = guest();
+        let (mut table, now) = table();
         let part = Part::new("sil", records);
         let mut written = vec![Message::User(part.clone()).encode(""), StreamMessage::User(part.clone()).encode("")];
 
@@ -112,14 +112,14 @@ proptest! {
             map.bytes("Addr", [127, 0, 0, 9]).number("Port", 1u8).bytes("Node", name);
             map.number("Incarnation", incarnation).bytes("Vsn", versions);
             for message in Message::decode(&alive, "").unwrap() {
-                guest.on_message(message, address(9), now);
+                table.on_message(message, address(9), now);
             }
-            written.extend(answer_pings(&mut guest, b"", now).iter().map(|message| message.encode("")));
+            written.extend(answer_pings(&mut table, b"", now).iter().map(|message| message.encode("")));
         }
 
-        written.extend(guest.members().map(|member| Message::Alive(member.node.clone()).encode("")));
+        written.extend(table.members().map(|member| Message::Alive(member.node.clone()).encode("")));
         let state = FullState { parts: vec![part] };
-        written.push(StreamMessage::PushPull { join: false, nodes: guest.nodes(now), state }.encode(""));
+        written.push(StreamMessage::PushPull { join: false, nodes: table.nodes(now), state }.encode(""));
 
         for bytes in written {
             let mut rest = &bytes[1..];
@@ -137,24 +137,24 @@ proptest! {
 }
 
 /// Returns the table of the node `me`, with the live Alertmanagers `am-a` and `am-b`, and the current time.
-fn guest() -> (Guest, Instant) {
+fn table() -> (MemberTable, Instant) {
     let now = Instant::now();
-    let mut guest = Guest::new("me", address(1), 100, META, now);
-    assert_eq!(guest.deadline(), None);
+    let mut table = MemberTable::new("me", address(1), 100, META, now);
+    assert_eq!(table.deadline(), None);
 
-    guest.on_nodes(vec![(node("am-a", 11), NodeState::Alive), (node("am-b", 12), NodeState::Alive)], now);
-    guest.advance(now);
-    answer_pings(&mut guest, b"", now);
-    (guest, now)
+    table.on_nodes(vec![(node("am-a", 11), NodeState::Alive), (node("am-b", 12), NodeState::Alive)], now);
+    table.advance(now);
+    answer_pings(&mut table, b"", now);
+    (table, now)
 }
 
 /// Acks each ping that `table` has sent with `payload`. Returns all messages that it has sent.
-fn answer_pings(guest: &mut Guest, payload: &[u8], now: Instant) -> Vec<Message> {
+fn answer_pings(table: &mut MemberTable, payload: &[u8], now: Instant) -> Vec<Message> {
     let mut sent = Vec::new();
-    for output in guest.take_output() {
+    for output in table.take_output() {
         let Output::Send(to, message) = output else { continue };
         if let Message::Ping(ping) = &message {
-            guest.on_message(ack(ping.seq, payload), to, now);
+            table.on_message(ack(ping.seq, payload), to, now);
         }
         sent.push(message);
     }
@@ -162,51 +162,51 @@ fn answer_pings(guest: &mut Guest, payload: &[u8], now: Instant) -> Vec<Message>
     sent
 }
 
-fn live(guest: &Guest, now: Instant) -> Vec<&str> {
-    guest.live(now).map(|member| member.node.name.as_str()).collect()
+fn live(table: &MemberTable, now: Instant) -> Vec<&str> {
+    table.live(now).map(|member| member.node.name.as_str()).collect()
 }
 
 #[test]
 fn only_pings_for_this_name_are_answered_and_an_unknown_sender_is_joined() {
-    let (mut guest, now) = guest();
+    let (mut table, now) = table();
     for ping in [ping(1, "predecessor"), ping(2, "me"), Ping { source_node: "new".into(), ..ping(3, "predecessor") }] {
-        guest.on_message(Message::Ping(ping), address(99), now);
+        table.on_message(Message::Ping(ping), address(99), now);
     }
-    assert_eq!(guest.take_output(), [Output::Send(address(11), ack(2, META)), Output::PushPull(address(11))]);
+    assert_eq!(table.take_output(), [Output::Send(address(11), ack(2, META)), Output::PushPull(address(11))]);
 }
 
 #[test]
 fn an_indirect_ping_gets_the_ack_or_a_nack() {
-    let (mut guest, now) = guest();
+    let (mut table, now) = table();
     let indirect = |seq| Message::IndirectPing { ping: ping(seq, "am-b"), target: address(12), nack: true };
 
-    guest.on_message(indirect(70), address(11), now);
-    answer_pings(&mut guest, b"", now);
-    assert_eq!(guest.take_output(), [Output::Send(address(11), ack(70, b""))]);
+    table.on_message(indirect(70), address(11), now);
+    answer_pings(&mut table, b"", now);
+    assert_eq!(table.take_output(), [Output::Send(address(11), ack(70, b""))]);
 
-    guest.on_message(indirect(71), address(11), now);
-    guest.advance(guest.deadline().unwrap());
-    assert_eq!(guest.take_output()[1..], [Output::Send(address(11), Message::Nack { seq: 71 })]);
+    table.on_message(indirect(71), address(11), now);
+    table.advance(table.deadline().unwrap());
+    assert_eq!(table.take_output()[1..], [Output::Send(address(11), Message::Nack { seq: 71 })]);
 }
 
 #[test]
 fn new_and_old_reports_about_this_node_are_refuted_at_a_limited_rate() {
-    let (mut guest, now) = guest();
-    let alive = Message::Alive(Node { incarnation: 101, ..guest.own().clone() });
+    let (mut table, now) = table();
+    let alive = Message::Alive(Node { incarnation: 101, ..table.own().clone() });
     for (incarnation, at, packets) in [(100, now, 2), (100, now, 0), (7, now + SECOND, 2)] {
-        guest.on_message(Message::Dead(report("me", incarnation, "am-a")), address(11), at);
-        assert_eq!(answer_pings(&mut guest, b"", at), vec![alive.clone(); packets]);
+        table.on_message(Message::Dead(report("me", incarnation, "am-a")), address(11), at);
+        assert_eq!(answer_pings(&mut table, b"", at), vec![alive.clone(); packets]);
     }
 }
 
 #[test]
 fn a_member_that_pings_is_pinged_every_third_second() {
-    let (mut guest, start) = guest();
+    let (mut table, start) = table();
     let pings = [1, 2, 3, 4].map(|second| {
         let now = start + second * SECOND;
-        guest.on_ping(&ping(second, "me"), now - SECOND / 2);
-        guest.advance(now);
-        answer_pings(&mut guest, b"", now).len()
+        table.on_ping(&ping(second, "me"), now - SECOND / 2);
+        table.advance(now);
+        answer_pings(&mut table, b"", now).len()
     });
 
     assert_eq!(pings, [1, 1, 2, 1]);
@@ -214,38 +214,38 @@ fn a_member_that_pings_is_pinged_every_third_second() {
 
 #[test]
 fn a_silent_member_is_tried_over_tcp_then_down_then_forgotten() {
-    let (mut guest, now) = guest();
-    guest.on_message(Message::Suspect(report("am-b", 1, "am-a")), address(11), now);
-    guest.on_ping(&ping(1, "me"), now + 2 * SECOND);
-    guest.advance(now + 3 * SECOND);
+    let (mut table, now) = table();
+    table.on_message(Message::Suspect(report("am-b", 1, "am-a")), address(11), now);
+    table.on_ping(&ping(1, "me"), now + 2 * SECOND);
+    table.advance(now + 3 * SECOND);
 
-    let output = guest.take_output();
+    let output = table.take_output();
     assert_eq!(output.iter().filter(|output| matches!(output, Output::PingOverTcp(..))).count(), 1);
     assert!(output.contains(&Output::Send(address(11), Message::Suspect(report("am-b", 1, "me")))));
-    assert_eq!((live(&guest, now + 4 * SECOND).len(), live(&guest, now + 5 * SECOND)), (2, vec!["am-a"]));
+    assert_eq!((live(&table, now + 4 * SECOND).len(), live(&table, now + 5 * SECOND)), (2, vec!["am-a"]));
 
-    guest.advance(now + 62 * SECOND);
-    assert_eq!(guest.deadline(), None);
+    table.advance(now + 62 * SECOND);
+    assert_eq!(table.deadline(), None);
 }
 
 #[test]
-fn an_old_incarnation_counts_only_if_that_program_answers() {
+fn an_announcement_with_an_old_incarnation_is_accepted_only_if_the_announced_program_answers() {
     let carillon = Message::Alive(Node { incarnation: 500, meta: META.into(), ..node("am-b", 12) });
     for replaced in [Message::Dead(report("am-b", 1, "am-b")), carillon] {
-        let (mut guest, now) = guest();
-        guest.on_message(replaced, address(12), now);
+        let (mut table, now) = table();
+        table.on_message(replaced, address(12), now);
 
         for (payload, expected) in [(META, 1), (&b""[..], 2)] {
-            guest.on_message(Message::Alive(node("am-b", 12)), address(11), now);
-            answer_pings(&mut guest, payload, now);
-            assert_eq!(live(&guest, now).len(), expected);
+            table.on_message(Message::Alive(node("am-b", 12)), address(11), now);
+            answer_pings(&mut table, payload, now);
+            assert_eq!(live(&table, now).len(), expected);
         }
     }
 }
 
 #[test]
 fn the_table_is_bounded() {
-    let (mut guest, now) = guest();
-    guest.on_nodes((0..300).map(|n| (node(&n.to_string(), 9), NodeState::Alive)).collect(), now);
-    assert!(guest.members().count() == 256 && guest.take_output().contains(&Output::LimitReached));
+    let (mut table, now) = table();
+    table.on_nodes((0..300).map(|n| (node(&n.to_string(), 9), NodeState::Alive)).collect(), now);
+    assert!(table.members().count() == 256 && table.take_output().contains(&Output::LimitReached));
 }

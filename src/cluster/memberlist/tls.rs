@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::{
-    streams::{StreamEvent, limited, write},
+    streams::{StreamEvent, with_tcp_timeout, write},
     wire::RECEIVED_PACKET_BYTES_MAX,
 };
 use crate::cluster::{
@@ -70,7 +70,7 @@ pub(in crate::cluster) fn open(env: &Arc<Env>, to: SocketAddr) -> mpsc::Sender<V
 
 async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u8>>) -> Result<(), StreamError> {
     let from = env.shared().identity.address.to_string();
-    let mut stream = limited(env, handshake::open_stream(env, to)).await?;
+    let mut stream = with_tcp_timeout(env, handshake::open_stream(env, to)).await?;
 
     loop {
         let packet = tokio::select! {
@@ -83,7 +83,7 @@ async fn send_packets(env: &Env, to: SocketAddr, mut queue: mpsc::Receiver<Vec<u
 
         env.metrics.tls.packet_bytes_sent_total.inc_by(packet.len() as u64);
         let frame = Frame { version: VERSION.to_owned(), is_packet: true, from: from.clone(), packet };
-        limited(env, write(env, &mut stream, &frame.to_bytes())).await?;
+        with_tcp_timeout(env, write(env, &mut stream, &frame.to_bytes())).await?;
     }
 }
 
@@ -96,7 +96,7 @@ pub(super) async fn receive_packets(
     remote: SocketAddr,
 ) -> Result<(), StreamError> {
     let mut input = head.as_slice().chain(stream);
-    let mut frame = limited(env, read_frame(env, &mut input)).await?;
+    let mut frame = with_tcp_timeout(env, read_frame(env, &mut input)).await?;
     while frame.is_packet {
         env.metrics.tls.packet_bytes_received_total.inc_by(frame.packet.len() as u64);
 
@@ -115,7 +115,7 @@ pub(super) async fn receive_packets(
 async fn read_frame(env: &Env, input: &mut (impl AsyncRead + Unpin)) -> Result<Frame, StreamError> {
     let length = input.read_u32_le().await? as usize;
     if length > RECEIVED_PACKET_BYTES_MAX {
-        return Err(env.stranger("foreign"));
+        return Err(env.count_rejected("foreign"));
     }
 
     let mut body = vec![0; length];
@@ -123,6 +123,6 @@ async fn read_frame(env: &Env, input: &mut (impl AsyncRead + Unpin)) -> Result<F
 
     match Frame::decode(&*body) {
         Ok(frame) if frame.version == VERSION => Ok(frame),
-        _ => Err(env.stranger("foreign")),
+        _ => Err(env.count_rejected("foreign")),
     }
 }

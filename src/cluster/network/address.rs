@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_flag_wins_then_the_address_listened_on_then_a_private_one() {
+    fn the_advertised_address_is_the_flag_or_else_the_listen_address_or_else_a_private_one() {
         for (listen, advertise, own, expected) in [
             ("0.0.0.0:1", "1.2.3.4:5", "10.0.0.1", "0.0.0.0:1 1.2.3.4:5"),
             ("0.0.0.0:1", "1.2.3.4:0", "10.0.0.1", "0.0.0.0:1 1.2.3.4:1"),
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_narrows_listening_only_to_an_own_address_that_peers_are_sent_to() {
+    fn a_listen_host_name_is_used_only_if_it_resolves_to_an_own_advertised_address() {
         for (listen, advertise, named, expected) in [
             ("am:1", "", "fd00::1 10.0.0.2", "10.0.0.2:1 10.0.0.2:1"),
             ("am:1", "10.0.0.1:1", "10.0.0.2", "0.0.0.0:1 10.0.0.1:1"),

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_wildcard_is_reached_by_both_families_and_names_senders_as_they_name_themselves() {
+    async fn a_wildcard_socket_accepts_both_families_and_reports_unmapped_source_addresses() {
         let any = SocketAddr::from(([0, 0, 0, 0], 0));
         let mut listener = System.listen(any).await.unwrap();
         let udp = System.bind(any).await.unwrap();

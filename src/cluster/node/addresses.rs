@@ -11,7 +11,7 @@ use std::{
 use tokio::time::{Instant, timeout};
 
 use crate::cluster::{
-    Found,
+    ResolvedAddress,
     discovery::Discovery,
     env::{Env, Event},
     identity::Identity,
@@ -21,7 +21,7 @@ use crate::cluster::{
 
 /// The normal interval between DNS lookups.
 const REFRESH: Duration = Duration::from_secs(15);
-const REFRESH_HURRIED: Duration = Duration::from_secs(1);
+const REFRESH_FAST: Duration = Duration::from_secs(1);
 /// How long DNS may still list an address that a pod has given up. `STALE` applies without a DNS cache, and
 /// `STALE_CACHED` with one.
 const STALE: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(super) struct AddressBook {
     refreshed_at: Option<Instant>,
     /// Whether host names are resolved at the short interval. That is done while a peer is missing, because its DNS
     /// record may be about to change.
-    is_hurried: bool,
+    refreshes_fast: bool,
     advertised: SocketAddr,
     /// The addresses other than the advertised one that turned out to lead to this node.
     own_aliases: BTreeSet<SocketAddr>,
@@ -55,14 +55,14 @@ struct Occupant {
 
 impl AddressBook {
     pub fn new(env: Arc<Env>, mut discovery: Discovery, advertised: SocketAddr) -> Self {
-        discovery.note_former(env.config.found_before.iter().map(|found| found.address));
+        discovery.note_former(env.config.previous_addresses.iter().map(|previous| previous.address));
 
         AddressBook {
             env,
             discovery,
             resolving: BTreeSet::new(),
             refreshed_at: None,
-            is_hurried: true,
+            refreshes_fast: true,
             advertised,
             own_aliases: BTreeSet::new(),
             aliases: BTreeMap::new(),
@@ -131,24 +131,28 @@ impl AddressBook {
             return Some(&occupant.name);
         }
 
-        let mut named = self.env.config.found_before.iter().filter(|found| !found.name.is_empty());
-        Some(&named.find(|found| found.address == address)?.name)
+        let mut named = self.env.config.previous_addresses.iter().filter(|previous| !previous.name.is_empty());
+        Some(&named.find(|previous| previous.address == address)?.name)
     }
 
     /// Returns the peers' addresses to save for the next start, each with the name of the node that answered there. The
     /// list is empty while host names are configured and none leads to a known node.
-    pub fn found(&self) -> Vec<Found> {
-        let found = |(host, address): (&str, _)| {
-            Some(Found { host: host.to_owned(), address, name: self.last_name_at(address)?.to_owned() })
+    pub fn resolved_addresses(&self) -> Vec<ResolvedAddress> {
+        let to_entry = |(host, address): (&str, _)| {
+            Some(ResolvedAddress { host: host.to_owned(), address, name: self.last_name_at(address)?.to_owned() })
         };
         let resolved = self.discovery.resolved().filter(|(_, address)| !self.is_own(*address));
-        let mut all: Vec<Found> = resolved.filter_map(found).collect();
+        let mut all: Vec<ResolvedAddress> = resolved.filter_map(to_entry).collect();
         if all.is_empty() && self.discovery.names().next().is_some() {
             return all;
         }
 
         let fixed = self.configured().into_iter().filter(|address| self.discovery.is_fixed(*address));
-        all.extend(fixed.map(|address| Found { host: address.ip().to_string(), address, name: String::new() }));
+        all.extend(fixed.map(|address| ResolvedAddress {
+            host: address.ip().to_string(),
+            address,
+            name: String::new(),
+        }));
         all
     }
 
@@ -164,7 +168,7 @@ impl AddressBook {
 
         let is_recent = |at: Instant| now < at + STALE_CACHED;
         let has_lost_a_peer = self.occupants.values().filter_map(|occupant| occupant.gone_at).any(is_recent);
-        self.is_hurried = has_lost_a_peer || (is_alone && is_recent(self.env.started));
+        self.refreshes_fast = has_lost_a_peer || (is_alone && is_recent(self.env.started));
 
         self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
         self.follow_former(peers);
@@ -176,7 +180,7 @@ impl AddressBook {
     fn follow_former(&mut self, peers: &Peers) {
         self.discovery.forget_former(|address| peers.at(address).is_some_and(Peer::is_live));
 
-        let own = self.env.config.found_before.iter().map(|found| found.address);
+        let own = self.env.config.previous_addresses.iter().map(|previous| previous.address);
         self.env.shared().dropped = own.filter(|address| self.discovery.is_dropped(*address)).collect();
     }
 
@@ -227,8 +231,8 @@ impl AddressBook {
     }
 
     pub fn deadline(&self, is_settled: bool) -> Instant {
-        let is_hurried = (self.is_hurried || !is_settled) && self.discovery.names().next().is_some();
-        let interval = if is_hurried { REFRESH_HURRIED } else { REFRESH };
+        let refreshes_fast = (self.refreshes_fast || !is_settled) && self.discovery.names().next().is_some();
+        let interval = if refreshes_fast { REFRESH_FAST } else { REFRESH };
         self.refreshed_at.map_or(self.env.started, |at| at + interval)
     }
 
@@ -240,7 +244,7 @@ impl AddressBook {
         self.refreshed_at = Some(now);
 
         for &index in &self.resolving {
-            self.discovery.fall_back(index, &self.env.config.found_before);
+            self.discovery.fall_back(index, &self.env.config.previous_addresses);
         }
 
         for (index, host, port) in self.discovery.names() {
@@ -261,10 +265,10 @@ impl AddressBook {
     pub fn on_resolved(&mut self, index: usize, result: &io::Result<Vec<SocketAddr>>) {
         self.resolving.remove(&index);
         if result.is_err() {
-            self.discovery.fall_back(index, &self.env.config.found_before);
+            self.discovery.fall_back(index, &self.env.config.previous_addresses);
         }
 
-        let is_first_failure = self.discovery.found(index, result);
+        let is_first_failure = self.discovery.on_lookup(index, result);
         if is_first_failure && let Err(error) = result {
             let peer = self.env.config.peers.get(index).map_or("", String::as_str);
             tracing::warn!(peer, error = %error, "cannot resolve peer, retrying");

@@ -14,7 +14,7 @@ use tokio::{task::AbortHandle, time::Instant};
 
 use super::{addresses::AddressBook, alertmanagers::Alertmanagers};
 use crate::cluster::{
-    Absent, Member,
+    Member, MemberlessAddress,
     env::Env,
     identity::Identity,
     peers::{Peer, Peers, Status},
@@ -115,16 +115,16 @@ impl Dialer {
     }
 
     /// Returns the configured addresses that cannot be reached, and whose node has left or was never seen.
-    pub fn absent(
+    pub fn memberless(
         &self,
         addresses: &AddressBook,
         peers: &Peers,
         alertmanagers: &[Member],
         now: Instant,
-    ) -> Vec<Absent> {
+    ) -> Vec<MemberlessAddress> {
         let failing =
             self.targets.iter().filter(|(_, target)| target.reason == Reason::Configured && target.failures > 0);
-        let absent = |address: SocketAddr| {
+        let memberless = |address: SocketAddr| {
             let left = match addresses.peer_at(address, peers) {
                 Some(peer) => {
                     let Status::Left(at) = peer.status() else { return None };
@@ -134,10 +134,10 @@ impl Dialer {
                 None if !addresses.has_own_family(address) => return None,
                 None => None,
             };
-            alertmanagers.iter().all(|member| member.address != address).then_some(Absent { address, left })
+            alertmanagers.iter().all(|member| member.address != address).then_some(MemberlessAddress { address, left })
         };
 
-        failing.filter_map(|(address, _)| absent(*address)).collect()
+        failing.filter_map(|(address, _)| memberless(*address)).collect()
     }
 
     /// Updates the set of addresses to dial, and starts the exchanges that are due.

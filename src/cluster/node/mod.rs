@@ -151,7 +151,7 @@ impl Node {
         };
 
         env.metrics.peers_joined_total.inc();
-        if !env.config.keys.is_empty() && env.seal.accepts(false) {
+        if !env.config.keys.is_empty() && env.keyring.accepts(false) {
             tracing::warn!("--cluster.secret-file has the line \"none\", so traffic without a secret is accepted");
         }
 
@@ -344,19 +344,19 @@ impl Node {
 
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
-            absent: self.dialer.absent(&self.addresses, &self.peers, &alertmanagers, now),
+            memberless: self.dialer.memberless(&self.addresses, &self.peers, &alertmanagers, now),
             alertmanagers,
-            peers_held: self.peers.iter().count(),
+            peer_table_len: self.peers.iter().count(),
             replaced: self.alertmanagers.replaced(&self.peers, now),
             settled,
             search_until: self.readiness.search_until(),
-            gaps: self.readiness.gaps(),
+            pause_count: self.readiness.pause_count(),
             refused: self.readiness.refused().map(str::to_owned),
-            names: self.addresses.discovery().looked_up().collect(),
-            found: self.addresses.found(),
+            host_lookups: self.addresses.discovery().host_lookups().collect(),
+            resolved_addresses: self.addresses.resolved_addresses(),
             expects_peers: !self.addresses.discovery().is_answered() || configured.iter().copied().any(may_be_peer),
             configured,
-            is_sealed: !self.env.seal.accepts(false),
+            is_sealed: !self.env.keyring.accepts(false),
             last_correction: self.view.clock_correction(),
         };
 

@@ -24,7 +24,7 @@ pub(super) struct Readiness {
     /// The settling phase that was last announced to the peers.
     phase: Phase,
     /// The number of times that the process was paused.
-    gaps: u64,
+    pause_count: u64,
     refused: Option<String>,
     /// The channel on which `Cluster::start` waits for its result, or `None` once the result is sent.
     started: Option<oneshot::Sender<Result<(), ClusterError>>>,
@@ -34,7 +34,7 @@ impl Readiness {
     pub fn new(env: Arc<Env>, started: oneshot::Sender<Result<(), ClusterError>>) -> Self {
         let settle = Settle::new(env.started, env.config.settle_timeout, env.config.peers_resolve_timeout);
         let search = Search::new(env.started, env.config.settle_timeout);
-        Readiness { env, settle, search, phase: Phase::FIRST, gaps: 0, refused: None, started: Some(started) }
+        Readiness { env, settle, search, phase: Phase::FIRST, pause_count: 0, refused: None, started: Some(started) }
     }
 
     pub fn is_settled(&self) -> bool {
@@ -49,8 +49,8 @@ impl Readiness {
         self.phase
     }
 
-    pub fn gaps(&self) -> u64 {
-        self.gaps
+    pub fn pause_count(&self) -> u64 {
+        self.pause_count
     }
 
     pub fn refused(&self) -> Option<&str> {
@@ -79,7 +79,7 @@ impl Readiness {
     pub fn on_pause(&mut self, length: Duration, now: Instant) {
         tracing::warn!(seconds = length.as_secs_f64(), "process was paused; synchronizing state before resuming");
         self.env.metrics.gaps_total.inc();
-        self.gaps += 1;
+        self.pause_count += 1;
         self.settle.start_over(now);
     }
 
@@ -123,7 +123,7 @@ impl Readiness {
         alertmanagers: &Alertmanagers,
         now: Instant,
     ) -> bool {
-        let wanted = if self.gaps > 0 {
+        let wanted = if self.pause_count > 0 {
             peers.live().filter_map(|peer| peer.route.address()).chain(alertmanagers.live_addresses()).collect()
         } else {
             addresses.configured()

@@ -17,7 +17,7 @@ use crate::cluster::{
     network::Datagrams,
     peers::{Peer, Peers, Status},
     route::Route,
-    streams::{link, seal::Replays},
+    streams::{link, seal::ReplayFilter},
     wire::{
         BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
         VERSION_MIN,
@@ -73,7 +73,7 @@ pub(super) struct Transport {
     /// The UDP socket, or `None` with TLS, which uses no UDP.
     udp: Option<Box<dyn Datagrams>>,
     packets_sent: u64,
-    replays: Replays,
+    replay_filter: ReplayFilter,
     /// The outgoing message stream to each peer, by name: the dialed address and the stream's send queue.
     links: BTreeMap<Arc<str>, (SocketAddr, mpsc::Sender<Bytes>)>,
     /// The send queues of the connections that carry memberlist's packets under TLS, by address.
@@ -86,7 +86,7 @@ impl Transport {
             env,
             udp,
             packets_sent: 0,
-            replays: Replays::default(),
+            replay_filter: ReplayFilter::default(),
             links: BTreeMap::new(),
             packet_links: BTreeMap::new(),
         }
@@ -190,11 +190,11 @@ impl Transport {
         let mut head = [0u8; PACKET_HEAD_BYTES];
         head[..2].copy_from_slice(&MAGIC);
         head[2] = VERSION_MIN;
-        head[3] = if self.env.seal.is_on() { FLAG_SEALED } else { 0 };
+        head[3] = if self.env.keyring.encrypts() { FLAG_SEALED } else { 0 };
         head[4..].copy_from_slice(&self.env.cluster);
 
         let body = [&self.env.instance.to_le_bytes()[..], &self.packets_sent.to_le_bytes(), message].concat();
-        let packet = [&head[..], &self.env.seal.seal(&head, body)].concat();
+        let packet = [&head[..], &self.env.keyring.seal(&head, body)].concat();
         self.send_datagram(to, &packet);
     }
 
@@ -235,8 +235,8 @@ impl Transport {
     /// the datagram is malformed or not from this cluster. Rejected datagrams are counted in the metrics.
     pub fn open_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) -> Option<(u64, Message)> {
         let reject = |reason: &'static str| {
-            self.env.stranger(reason);
-            self.env.strangers.log(reason, from, now);
+            self.env.count_rejected(reason);
+            self.env.rejected_traffic.log(reason, from, now);
             None
         };
 
@@ -252,15 +252,15 @@ impl Transport {
         }
 
         let is_sealed = head[3] & FLAG_SEALED != 0;
-        if !self.env.seal.accepts(is_sealed) {
+        if !self.env.keyring.accepts(is_sealed) {
             return reject("seal");
         }
-        let body = if is_sealed { self.env.seal.open(head, sealed) } else { Some(sealed.to_vec()) };
+        let body = if is_sealed { self.env.keyring.open(head, sealed) } else { Some(sealed.to_vec()) };
         let Some(body) = body else { return reject("seal") };
 
         let sender = u64::from_le_bytes(*body.first_chunk()?);
         let number = u64::from_le_bytes(*body.get(8..)?.first_chunk()?);
-        if is_sealed && !self.replays.is_new(sender, number) {
+        if is_sealed && !self.replay_filter.is_new(sender, number) {
             return reject("seal");
         }
 

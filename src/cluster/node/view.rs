@@ -78,9 +78,9 @@ impl ViewPublisher {
     /// Publishes `view`, updates the gauges, and notifies the watchers if it has changed. `never_reached` is the number
     /// of unreachable addresses at which no member is known. They count as failed peers.
     pub fn publish(&self, view: View, never_reached: usize) {
-        self.measure_cluster(&view, never_reached);
+        self.update_cluster_gauges(&view, never_reached);
         self.remove_series_of_former_members(&view);
-        self.measure_peers(&view);
+        self.update_peer_gauges(&view);
 
         let changed = differs(&self.view.load(), &view);
         self.view.store(Arc::new(view));
@@ -89,7 +89,7 @@ impl ViewPublisher {
         }
     }
 
-    fn measure_cluster(&self, view: &View, never_reached: usize) {
+    fn update_cluster_gauges(&self, view: &View, never_reached: usize) {
         let m = &self.env.metrics;
         m.members.set(number(everyone(view).filter(|member| member.is_live()).count()));
         m.alertmanagers.set(number(view.live_alertmanagers().count()));
@@ -128,7 +128,7 @@ impl ViewPublisher {
         }
     }
 
-    fn measure_peers(&self, view: &View) {
+    fn update_peer_gauges(&self, view: &View) {
         let m = &self.env.metrics;
         for member in everyone(view).filter(|member| !member.is_self) {
             let labels = [member.name.as_str()];
@@ -161,7 +161,7 @@ fn differs(old: &View, new: &View) -> bool {
         let members: Vec<_> = everyone(view)
             .map(|m| (m.name.clone(), m.address, m.generation, (m.state, m.settled), m.clock_offset.is_some()))
             .collect();
-        (members, view.settled, view.gaps, view.refused.clone())
+        (members, view.settled, view.pause_count, view.refused.clone())
     };
 
     key(old) != key(new)

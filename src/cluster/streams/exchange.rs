@@ -42,7 +42,7 @@ pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandl
     let env = Arc::clone(env);
     let task = tokio::spawn(async move {
         let started = env.clock.monotonic();
-        let answered = timeout(EXCHANGE_TIMEOUT, call_either(&env, to, &addressee));
+        let answered = timeout(EXCHANGE_TIMEOUT, exchange_with_either_program(&env, to, &addressee));
         match answered.await.unwrap_or(Err(StreamError::Timeout)) {
             Ok(Answered::Carillon { peer, newest, changed }) => {
                 env.metrics.exchanges_total.inc();
@@ -60,14 +60,18 @@ pub fn start(env: &Arc<Env>, to: SocketAddr, addressee: Addressee) -> AbortHandl
 
 /// Exchanges state with `to`, and falls back to memberlist's push-pull if the peer does not speak Carillon's protocol.
 /// An Alertmanager refuses a connection by just closing it, so the error messages suggest the likely cause.
-async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> Result<Answered, StreamError> {
+async fn exchange_with_either_program(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    addressee: &Addressee,
+) -> Result<Answered, StreamError> {
     if matches!(addressee, Addressee::Named(_)) {
-        return call(env, to, addressee, Expect::Carillon).await;
+        return exchange_with_carillon(env, to, addressee, Expect::Carillon).await;
     }
 
-    let expect = if env.seal.is_on() { Expect::Carillon } else { Expect::EitherProgram };
-    match call(env, to, addressee, expect).await {
-        Err(StreamError::NoPreface) if env.seal.is_on() => {
+    let expect = if env.keyring.encrypts() { Expect::Carillon } else { Expect::EitherProgram };
+    match exchange_with_carillon(env, to, addressee, expect).await {
+        Err(StreamError::NoPreface) if env.keyring.encrypts() => {
             let why =
                 "connection closed; if the peer is an Alertmanager, it cannot join a node with --cluster.secret-file";
             return Err(io::Error::other(why).into());
@@ -79,7 +83,9 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
     match streams::push_pull(env, to).await {
         Ok(()) => Ok(Answered::Alertmanager),
         // The peer is a Carillon node that was only slow to answer.
-        Err(StreamError::NoPreface | StreamError::Stranger(_)) => call(env, to, addressee, Expect::Carillon).await,
+        Err(StreamError::NoPreface | StreamError::NotFromCluster(_)) => {
+            exchange_with_carillon(env, to, addressee, Expect::Carillon).await
+        }
         Err(error) if error.is_closed() => {
             let why = "connection closed; does the peer have the same --cluster.label and --cluster.tls-config?";
             Err(io::Error::other(why).into())
@@ -88,7 +94,12 @@ async fn call_either(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee) -> R
     }
 }
 
-async fn call(env: &Arc<Env>, to: SocketAddr, addressee: &Addressee, expect: Expect) -> Result<Answered, StreamError> {
+async fn exchange_with_carillon(
+    env: &Arc<Env>,
+    to: SocketAddr,
+    addressee: &Addressee,
+    expect: Expect,
+) -> Result<Answered, StreamError> {
     let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
 
     // This number is read before the digests are computed, so that they cover every delta up to it.

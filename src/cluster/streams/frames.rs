@@ -29,7 +29,7 @@ pub enum StreamError {
     #[error("timed out")]
     Timeout,
     #[error("not a node of this cluster ({0})")]
-    Stranger(&'static str),
+    NotFromCluster(&'static str),
     /// The other side closed the stream or stayed silent instead of sending its preface, as an Alertmanager does.
     #[error("the peer does not answer in Carillon's protocol")]
     NoPreface,
@@ -70,14 +70,14 @@ pub struct FrameReader {
     io: ReadHalf<Box<dyn Stream>>,
     /// Whether the peer encrypts its frames, as its preface says. The two directions of a stream may differ.
     is_sealed: bool,
-    bind: Binding,
+    associated_data: AssociatedData,
     env: Arc<Env>,
     is_link: bool,
 }
 
 pub struct FrameWriter {
     io: WriteHalf<Box<dyn Stream>>,
-    bind: Binding,
+    associated_data: AssociatedData,
     env: Arc<Env>,
     is_link: bool,
 }
@@ -93,18 +93,18 @@ impl Frames {
 
 /// The associated data that is authenticated with an encrypted frame: both prefaces, the direction and the frame's
 /// index. It prevents a frame from being replayed elsewhere.
-pub struct Binding {
+pub struct AssociatedData {
     bytes: [u8; 2 * PREFACE_BYTES + 9],
     count: u64,
 }
 
-impl Binding {
+impl AssociatedData {
     pub fn new(client: &[u8; PREFACE_BYTES], server: &[u8; PREFACE_BYTES], from_client: bool) -> Self {
         let mut bytes = [0; 2 * PREFACE_BYTES + 9];
         bytes[..PREFACE_BYTES].copy_from_slice(client);
         bytes[PREFACE_BYTES..2 * PREFACE_BYTES].copy_from_slice(server);
         bytes[2 * PREFACE_BYTES] = u8::from(from_client);
-        Binding { bytes, count: 0 }
+        AssociatedData { bytes, count: 0 }
     }
 
     pub fn next(&mut self) -> &[u8] {
@@ -146,7 +146,7 @@ impl FrameReader {
         }
 
         let body = if self.is_sealed {
-            self.env.seal.open(self.bind.next(), &body).ok_or_else(|| self.env.stranger("seal"))?
+            self.env.keyring.open(self.associated_data.next(), &body).ok_or_else(|| self.env.count_rejected("seal"))?
         } else {
             body
         };
@@ -177,7 +177,8 @@ impl FrameWriter {
     }
 
     pub async fn write_encoded(&mut self, body: Vec<u8>) -> Result<(), StreamError> {
-        let body = if self.env.seal.is_on() { self.env.seal.seal(self.bind.next(), body) } else { body };
+        let body =
+            if self.env.keyring.encrypts() { self.env.keyring.seal(self.associated_data.next(), body) } else { body };
         let length = u32::try_from(body.len()).map_err(|_| StreamError::Malformed)?;
         let mut frame = Vec::with_capacity(body.len() + 4);
         frame.extend_from_slice(&length.to_le_bytes());
@@ -207,7 +208,7 @@ fn preface(env: &Env) -> [u8; PREFACE_BYTES] {
     preface[..2].copy_from_slice(&MAGIC);
     preface[2] = VERSION_MIN;
     preface[3] = VERSION_MAX;
-    preface[4] = if env.seal.is_on() { FLAG_SEALED } else { 0 };
+    preface[4] = if env.keyring.encrypts() { FLAG_SEALED } else { 0 };
     preface[5..13].copy_from_slice(&env.cluster);
     preface[13..21].copy_from_slice(&env.random.next_u64().to_le_bytes());
     preface[21..].copy_from_slice(&env.random.next_u64().to_le_bytes());
@@ -216,17 +217,17 @@ fn preface(env: &Env) -> [u8; PREFACE_BYTES] {
 
 fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamError> {
     if theirs[..2] != MAGIC {
-        return Err(env.stranger("foreign"));
+        return Err(env.count_rejected("foreign"));
     }
     if theirs[2] > VERSION_MAX || theirs[3] < VERSION_MIN {
-        return Err(env.stranger("version"));
+        return Err(env.count_rejected("version"));
     }
     let has_unknown_flags = theirs[4] & !FLAG_SEALED != 0;
-    if has_unknown_flags || !env.seal.accepts(theirs[4] == FLAG_SEALED) {
-        return Err(env.stranger("seal"));
+    if has_unknown_flags || !env.keyring.accepts(theirs[4] == FLAG_SEALED) {
+        return Err(env.count_rejected("seal"));
     }
     if theirs[5..13] != env.cluster {
-        return Err(env.stranger("label"));
+        return Err(env.count_rejected("label"));
     }
 
     Ok(())
@@ -282,13 +283,13 @@ fn open(
         reader: FrameReader {
             io: read,
             is_sealed: theirs[4] == FLAG_SEALED,
-            bind: Binding::new(client, server, !is_client),
+            associated_data: AssociatedData::new(client, server, !is_client),
             env: Arc::clone(env),
             is_link: false,
         },
         writer: FrameWriter {
             io: write,
-            bind: Binding::new(client, server, is_client),
+            associated_data: AssociatedData::new(client, server, is_client),
             env: Arc::clone(env),
             is_link: false,
         },

@@ -133,7 +133,7 @@ pub async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -
             Some(tls) => {
                 env.metrics.tls.stream_connections_received_total.inc();
                 tls.accept(stream, from).await.map_err(|error| match error.kind() {
-                    io::ErrorKind::InvalidData => env.stranger("tls"),
+                    io::ErrorKind::InvalidData => env.count_rejected("tls"),
                     _ => error.into(),
                 })?
             }

@@ -96,8 +96,8 @@ pub async fn serve(env: Arc<Env>, mut listener: Box<dyn Listener>) {
         tokio::spawn(async move {
             let _permit = permit;
             // The dialing side logs other failures.
-            if let Err(StreamError::Stranger(reason)) = serve_stream(&env, stream, from).await {
-                env.strangers.log(reason, from, env.clock.monotonic());
+            if let Err(StreamError::NotFromCluster(reason)) = serve_stream(&env, stream, from).await {
+                env.rejected_traffic.log(reason, from, env.clock.monotonic());
             }
         });
     }

@@ -75,24 +75,24 @@ impl SecretKey {
 
 /// The encryption keys of a node. Without any key, traffic is not encrypted.
 #[derive(Clone, Debug)]
-pub struct Seal {
+pub struct Keyring {
     keys: Vec<SecretKey>,
     random: Random,
 }
 
-impl Seal {
+impl Keyring {
     pub fn new(keys: Vec<SecretKey>, random: Random) -> Self {
-        Seal { keys, random }
+        Keyring { keys, random }
     }
 
     /// Whether this node encrypts the traffic that it sends.
-    pub fn is_on(&self) -> bool {
+    pub fn encrypts(&self) -> bool {
         matches!(self.keys.first(), Some(SecretKey(Some(_))))
     }
 
     /// Whether this node accepts encrypted traffic (if `is_sealed`) or plain traffic (otherwise).
     pub fn accepts(&self, is_sealed: bool) -> bool {
-        is_sealed == self.is_on() || self.keys.iter().any(|SecretKey(key)| key.is_some() == is_sealed)
+        is_sealed == self.encrypts() || self.keys.iter().any(|SecretKey(key)| key.is_some() == is_sealed)
     }
 
     /// Encrypts `body` with the first key, and authenticates `head` with it. Returns `body` unchanged if encryption is
@@ -124,7 +124,7 @@ impl Seal {
 
 /// Replay protection: a sliding window of packet numbers for each sending process.
 #[derive(Debug, Default)]
-pub struct Replays {
+pub struct ReplayFilter {
     senders: BTreeMap<u64, Window>,
     uses: u64,
 }
@@ -137,7 +137,7 @@ struct Window {
     used: u64,
 }
 
-impl Replays {
+impl ReplayFilter {
     const SENDERS_MAX: usize = 1024;
 
     /// Marks the packet `number` of the process `sender` as seen. Returns whether it is new.
@@ -181,15 +181,15 @@ impl Window {
 mod tests {
     use super::*;
 
-    fn seal(secrets: &[&str]) -> Seal {
+    fn keyring(secrets: &[&str]) -> Keyring {
         let keys = secrets.iter().map(|secret| SecretKey::new(secret.as_bytes()).unwrap()).collect();
-        Seal::new(keys, Random::seeded(1))
+        Keyring::new(keys, Random::seeded(1))
     }
 
     #[test]
-    fn what_was_sealed_is_opened_only_with_the_key_and_the_head() {
-        let ours = seal(&["0123456789abcdef"]);
-        let other = seal(&["fedcba9876543210"]);
+    fn decryption_needs_the_same_key_and_the_same_header() {
+        let ours = keyring(&["0123456789abcdef"]);
+        let other = keyring(&["fedcba9876543210"]);
         let sealed = ours.seal(b"head", b"body".to_vec());
 
         assert_eq!(ours.open(b"head", &sealed).as_deref(), Some(&b"body"[..]));
@@ -199,20 +199,20 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_changed_without_a_break() {
-        let old = seal(&["0123456789abcdef"]);
-        let both = seal(&["fedcba9876543210", "0123456789abcdef"]);
-        let new = seal(&["fedcba9876543210"]);
+    fn a_keyring_with_the_old_and_the_new_key_talks_to_both() {
+        let old = keyring(&["0123456789abcdef"]);
+        let both = keyring(&["fedcba9876543210", "0123456789abcdef"]);
+        let new = keyring(&["fedcba9876543210"]);
 
         assert!(both.open(b"", &old.seal(b"", vec![1])).is_some());
         assert!(new.open(b"", &both.seal(b"", vec![1])).is_some());
     }
 
     #[test]
-    fn a_packet_is_new_once() {
-        let mut replays = Replays::default();
+    fn a_repeated_or_very_old_packet_number_is_rejected() {
+        let mut replay_filter = ReplayFilter::default();
         let order = [5, 3, 4, 5, 3, 200, 4, 199, 199];
-        let new: Vec<_> = order.iter().map(|number| replays.is_new(7, *number)).collect();
+        let new: Vec<_> = order.iter().map(|number| replay_filter.is_new(7, *number)).collect();
         assert_eq!(new, [true, true, true, false, false, true, false, true, false]);
     }
 
@@ -226,8 +226,8 @@ mod tests {
     #[test]
     fn only_a_file_with_the_word_none_accepts_plain_traffic() {
         let modes = |text: &str| {
-            let seal = Seal::new(SecretKey::parse(text).unwrap(), Random::seeded(1));
-            (seal.is_on(), seal.accepts(false), seal.accepts(true))
+            let keyring = Keyring::new(SecretKey::parse(text).unwrap(), Random::seeded(1));
+            (keyring.encrypts(), keyring.accepts(false), keyring.accepts(true))
         };
 
         assert_eq!(modes("none"), (false, true, false));

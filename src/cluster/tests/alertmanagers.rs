@@ -98,7 +98,7 @@ fn records_made_during_a_partition_arrive_after_it() {
 }
 
 #[test]
-fn a_killed_peer_that_an_alertmanager_has_replaced_is_not_missed() {
+fn a_killed_peer_that_an_alertmanager_has_replaced_does_not_count_as_failed() {
     with_seeds(0..4, |mut lab| async move {
         let mut nodes = lab.cluster(2).await;
         sleep(5 * SECOND).await;
@@ -108,7 +108,7 @@ fn a_killed_peer_that_an_alertmanager_has_replaced_is_not_missed() {
 
         let node = &nodes[0];
         until("it is replaced", 5 * SECOND, || alertmanagers(node) == 1 && node.member("b").is_none()).await;
-        assert_eq!((node.metrics.failed_peers.get(), node.cluster.view().absent.len()), (0, 0));
+        assert_eq!((node.metrics.failed_peers.get(), node.cluster.view().memberless.len()), (0, 0));
     });
 }
 

@@ -81,7 +81,7 @@ fn a_large_record_goes_over_tcp_at_once() {
 }
 
 #[test]
-fn blocked_udp_costs_a_second_and_no_delta() {
+fn blocked_udp_delays_a_delta_by_a_second_and_loses_none() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;
@@ -127,7 +127,7 @@ fn of_many_versions_of_a_key_the_newest_arrives() {
 }
 
 #[test]
-fn seven_nodes_hold_a_delta_within_a_moment() {
+fn a_delta_reaches_seven_nodes_within_300_ms() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(7).await;
         joined(&nodes).await;
@@ -187,7 +187,7 @@ fn a_newcomer_holds_everything_when_it_is_settled() {
 }
 
 #[test]
-fn a_delta_of_an_unknown_kind_is_passed_on_and_harms_nobody() {
+fn a_delta_of_an_unknown_kind_is_acknowledged_but_not_stored() {
     with_seeds(0..3, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         joined(&nodes).await;

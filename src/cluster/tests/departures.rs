@@ -73,7 +73,7 @@ fn a_peer_that_has_left_times_out_while_the_others_are_replaced() {
         for is_known in [true, true, false, false] {
             pair = roll(&mut lab, pair, ALL).await;
             sleep(3 * SECOND).await;
-            assert_eq!(pair.each_ref().map(|node| node.cluster.view().absent[0].left.is_some()), [is_known; 2]);
+            assert_eq!(pair.each_ref().map(|node| node.cluster.view().memberless[0].left.is_some()), [is_known; 2]);
         }
     });
 }

@@ -156,25 +156,25 @@ fn a_node_that_left_is_not_reported_down_and_may_come_back() {
 }
 
 #[test]
-fn a_peer_that_left_is_absent_for_as_long_as_it_is_configured() {
+fn the_address_of_a_peer_that_left_is_memberless_while_it_is_configured() {
     with_seeds(0..3, |mut lab| async move {
         lab.net.set_name("peers", &[ip(1), ip(2)]);
         let a = lab.start("a", 1, &["peers:9094"]).await;
         let b = lab.start("b", 2, &["peers:9094"]).await;
-        until("nobody is absent", 5 * SECOND, || all_see(&[&a, &b]) && a.cluster.view().absent.is_empty()).await;
+        until("nobody is absent", 5 * SECOND, || all_see(&[&a, &b]) && a.cluster.view().memberless.is_empty()).await;
 
         b.cluster.leave().await;
         lab.kill(b);
-        until("b is absent", 2 * SECOND, || a.cluster.view().absent.len() == 1).await;
-        assert_eq!(a.cluster.view().absent[0].left.as_ref().unwrap().0, "b");
+        until("b is absent", 2 * SECOND, || a.cluster.view().memberless.len() == 1).await;
+        assert_eq!(a.cluster.view().memberless[0].left.as_ref().unwrap().0, "b");
 
         lab.net.set_name("peers", &[ip(1)]);
-        until("b is no longer expected", 20 * SECOND, || a.cluster.view().absent.is_empty()).await;
+        until("b is no longer expected", 20 * SECOND, || a.cluster.view().memberless.is_empty()).await;
     });
 }
 
 #[test]
-fn a_lookup_that_is_brought_forward_is_no_pause() {
+fn a_shortened_lookup_interval_is_not_mistaken_for_a_pause() {
     // Names are resolved every 15 s, and every second after a peer has gone.
     for quiet_seconds in [20, 25, 30] {
         with_seeds(0..2, move |mut lab| async move {
@@ -191,10 +191,10 @@ fn a_lookup_that_is_brought_forward_is_no_pause() {
             // A pause that is detected wrongly would postpone the probes that find the next failure.
             lab.kill(b);
             until("b is down", 5 * SECOND, || a.downs.lock().unwrap().contains_key("b")).await;
-            assert_eq!(a.cluster.view().gaps, 0);
+            assert_eq!(a.cluster.view().pause_count, 0);
 
             a.cluster.stall(3 * SECOND);
-            until("a real pause is noticed", 5 * SECOND, || a.cluster.view().gaps == 1).await;
+            until("a real pause is noticed", 5 * SECOND, || a.cluster.view().pause_count == 1).await;
         });
     }
 }

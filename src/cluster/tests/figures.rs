@@ -19,19 +19,19 @@ const MILLI: Duration = Duration::from_millis(1);
 const RECORD_BYTES: usize = 300;
 
 /// The sample sizes for one cluster size.
-struct Effort {
+struct SampleSizes {
     nodes: u8,
     seeds: u64,
     deltas: usize,
     kills: usize,
 }
 
-const EFFORTS: [Effort; 5] = [
-    Effort { nodes: 3, seeds: 20, deltas: 50, kills: 1 },
-    Effort { nodes: 5, seeds: 15, deltas: 50, kills: 2 },
-    Effort { nodes: 7, seeds: 10, deltas: 50, kills: 3 },
-    Effort { nodes: 15, seeds: 3, deltas: 50, kills: 5 },
-    Effort { nodes: 50, seeds: 1, deltas: 30, kills: 5 },
+const SAMPLE_SIZES: [SampleSizes; 5] = [
+    SampleSizes { nodes: 3, seeds: 20, deltas: 50, kills: 1 },
+    SampleSizes { nodes: 5, seeds: 15, deltas: 50, kills: 2 },
+    SampleSizes { nodes: 7, seeds: 10, deltas: 50, kills: 3 },
+    SampleSizes { nodes: 15, seeds: 3, deltas: 50, kills: 5 },
+    SampleSizes { nodes: 50, seeds: 1, deltas: 30, kills: 5 },
 ];
 
 #[derive(Default)]
@@ -64,8 +64,8 @@ fn sent(lab: &Lab, before: &super::super::sim::Traffic, nodes: u8) -> (u64, u64)
     (bytes / u64::from(nodes), now.datagrams - before.datagrams)
 }
 
-async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
-    let mut nodes = lab.cluster(effort.nodes).await;
+async fn measure(mut lab: Lab, sizes: &SampleSizes, figures: &Mutex<Figures>) {
+    let mut nodes = lab.cluster(sizes.nodes).await;
     until("all see all", 60 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
     until("all are settled", 60 * SECOND, || nodes.iter().all(|node| node.cluster.is_settled())).await;
     sleep(90 * SECOND).await;
@@ -73,11 +73,11 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
 
     let before = lab.net.traffic();
     sleep(60 * SECOND).await;
-    let (bytes, packets) = sent(&lab, &before, effort.nodes);
+    let (bytes, packets) = sent(&lab, &before, sizes.nodes);
     found.idle.push(bytes / 60);
-    found.packets.push(packets * 10 / 60 / u64::from(effort.nodes));
+    found.packets.push(packets * 10 / 60 / u64::from(sizes.nodes));
 
-    for number in 0..effort.deltas {
+    for number in 0..sizes.deltas {
         let from = &nodes[number % nodes.len()];
         from.put(&format!("delta {number}"), 1, RECORD_BYTES);
         let holds = || nodes.iter().all(|node| node.state.len() == number + 1);
@@ -90,20 +90,20 @@ async fn measure(mut lab: Lab, effort: &Effort, figures: &Mutex<Figures>) {
     for number in 0..1000 {
         nodes[0].put(&format!("burst {number}"), 1, RECORD_BYTES);
     }
-    let all = effort.deltas + 1000;
+    let all = sizes.deltas + 1000;
     found.bursts.push(took(60 * SECOND, || nodes.iter().all(|node| node.state.len() == all)).await);
     sleep(5 * SECOND).await;
-    found.burst_bytes.push(sent(&lab, &before, effort.nodes).0);
+    found.burst_bytes.push(sent(&lab, &before, sizes.nodes).0);
 
     let before = lab.net.traffic();
     for number in 0..1000 {
         nodes[0].put(&format!("stream {number}"), 1, RECORD_BYTES);
         sleep(10 * MILLI).await;
     }
-    found.stream.push(sent(&lab, &before, effort.nodes).0 / 10);
+    found.stream.push(sent(&lab, &before, sizes.nodes).0 / 10);
     sleep(10 * SECOND).await;
 
-    for number in 0..effort.kills {
+    for number in 0..sizes.kills {
         found.kills.push(lose(&lab, &mut nodes, false, number).await);
     }
     found.hangs.push(lose(&lab, &mut nodes, true, 0).await);
@@ -157,11 +157,11 @@ fn figures_of_clusters_of_several_sizes() {
     );
     println!("|---|---|---|---|---|---|---|---|");
 
-    for effort in &EFFORTS {
+    for sizes in &SAMPLE_SIZES {
         let figures: Arc<Mutex<Figures>> = Arc::default();
-        with_seeds(0..effort.seeds, |lab| {
+        with_seeds(0..sizes.seeds, |lab| {
             let figures = Arc::clone(&figures);
-            async move { measure(lab, effort, &figures).await }
+            async move { measure(lab, sizes, &figures).await }
         });
 
         let mut f = figures.lock().unwrap();
@@ -170,7 +170,7 @@ fn figures_of_clusters_of_several_sizes() {
         let hangs = &mut f.hangs.clone();
         println!(
             "| {} | {} / {} | {} | {} / {} | {} / {} | {} ({}.{}) | {} | {} |",
-            effort.nodes,
+            sizes.nodes,
             shown(percentile(deltas, 50)),
             shown(percentile(deltas, 99)),
             shown(percentile(&mut f.bursts, 50)),

@@ -86,7 +86,7 @@ fn a_secret_is_added_and_removed_by_rolling_restarts_without_disks() {
                 }
                 until("all hold all", SECOND / 2, || nodes.iter().all(|node| node.state.len() == records)).await;
                 assert!(
-                    nodes.iter().all(|node| node.cluster.strangers().iter().all(|(_, count)| *count == 0)),
+                    nodes.iter().all(|node| node.cluster.rejected_traffic().iter().all(|(_, count)| *count == 0)),
                     "{file}"
                 );
             }

@@ -57,7 +57,7 @@ fn nodes_that_advertise_one_address_use_the_configured_ones() {
 
 #[test]
 #[ignore = "long tier"]
-fn a_peer_without_any_address_is_reached_the_way_it_came() {
+fn a_peer_without_a_usable_address_is_reached_over_its_own_connections() {
     for (own, is_udp_blocked) in [("10.0.0.1:9094", false), ("127.0.0.1:9094", false), ("127.0.0.1:9094", true)] {
         with_seeds(0..3, |mut lab| async move {
             lab.net.block_udp(is_udp_blocked);
@@ -71,7 +71,7 @@ fn a_peer_without_any_address_is_reached_the_way_it_came() {
 }
 
 #[test]
-fn an_advertised_address_that_leads_nowhere_gives_way_to_the_configured_one() {
+fn an_unreachable_advertised_address_falls_back_to_the_configured_one() {
     with_seeds(0..3, |mut lab| async move {
         let peers = ["10.0.0.1:9094", "10.0.0.2:9094"];
         let a = start(&mut lab, advertising("10.0.0.101:9094", config("a", ip(1), &peers))).await;
@@ -170,7 +170,7 @@ fn a_successor_that_does_not_dial_back_is_joined_while_its_name_resolves() {
 
 #[test]
 #[ignore = "long tier"]
-fn a_node_that_starts_while_dns_is_down_finds_its_peers_and_no_strangers() {
+fn a_node_that_starts_while_dns_is_down_joins_only_its_own_peers() {
     with_seeds(0..3, |mut lab| async move {
         lab.net.set_name("am", &[ip(1), ip(2), ip(3)]);
         let a = lab.start("a", 1, &["am:9094"]).await;
@@ -178,22 +178,23 @@ fn a_node_that_starts_while_dns_is_down_finds_its_peers_and_no_strangers() {
         let c = lab.start("c", 3, &["am:9094"]).await;
         sleep(20 * SECOND).await;
 
-        let found_before = c.cluster.view().found.clone();
+        let previous_addresses = c.cluster.view().resolved_addresses.clone();
         lab.net.set_dns_down(true);
         lab.kill(b);
         lab.kill(c);
-        let stranger = lab.start("stranger", 2, &[]).await;
+        let outsider = lab.start("stranger", 2, &[]).await;
 
         // This node runs on a copy of c's data directory, at another address and with other flags.
-        let copy = ClusterConfig { found_before: found_before.clone(), ..config("copy", ip(8), &["other:9094"]) };
+        let copy =
+            ClusterConfig { previous_addresses: previous_addresses.clone(), ..config("copy", ip(8), &["other:9094"]) };
         let copy = start(&mut lab, copy).await;
 
-        let c = start(&mut lab, ClusterConfig { found_before, ..config("c", ip(9), &["am:9094"]) }).await;
+        let c = start(&mut lab, ClusterConfig { previous_addresses, ..config("c", ip(9), &["am:9094"]) }).await;
         until("it is back", SECOND, || c.live().contains("a")).await;
         until("settled", 6 * SECOND, || c.cluster.is_settled()).await;
 
         sleep(120 * SECOND).await;
-        assert!(all_see(&[&a, &c]) && all_see(&[&stranger]) && all_see(&[&copy]));
+        assert!(all_see(&[&a, &c]) && all_see(&[&outsider]) && all_see(&[&copy]));
     });
 }
 

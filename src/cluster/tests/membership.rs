@@ -61,7 +61,7 @@ fn a_machine_that_hangs_is_down_within_four_seconds() {
 
 #[test]
 #[ignore = "long tier"]
-fn loss_of_a_fifth_declares_nobody_down() {
+fn nobody_is_declared_down_when_a_fifth_of_the_packets_is_lost() {
     with_seeds(0..1, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         until("all see all", 5 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
@@ -270,7 +270,7 @@ fn a_paused_node_declares_nobody_down_and_settles_again() {
         lab.net.plug_in(ip(1));
 
         let mut watch = nodes[0].cluster.watch();
-        while nodes[0].cluster.view().gaps == 0 {
+        while nodes[0].cluster.view().pause_count == 0 {
             watch.changed().await.unwrap();
         }
 
@@ -328,7 +328,7 @@ fn a_clock_that_is_hours_off_stays_outvoted_when_a_peer_leaves() {
 }
 
 #[test]
-fn a_seed_replays_exactly() {
+fn two_runs_with_the_same_seed_send_the_same_traffic() {
     let course = || {
         let traffic = std::sync::Mutex::new(Vec::new());
         with_seeds(7..8, |mut lab| {
@@ -372,7 +372,7 @@ fn a_node_that_is_starting_is_seen_as_such_until_it_has_settled() {
 }
 
 #[test]
-fn a_node_that_settles_again_after_a_gap_says_so() {
+fn a_node_tells_its_peers_when_it_settles_again_after_a_pause() {
     with_seeds(0..5, |mut lab| async move {
         let nodes = lab.cluster(3).await;
         until("settled", 10 * SECOND, || nodes.iter().all(|node| node.cluster.is_settled())).await;

@@ -15,7 +15,7 @@ use tokio::{
 use super::lab::{PORT, Records, ip};
 use crate::cluster::{
     memberlist::{
-        Guest, Output,
+        MemberTable, Output,
         wire::{FullState, Message, Part, StreamMessage, WireError},
     },
     network::Stream,
@@ -23,7 +23,7 @@ use crate::cluster::{
 };
 
 pub struct Alertmanager {
-    table: Mutex<Guest>,
+    table: Mutex<MemberTable>,
     pub records: Mutex<BTreeSet<Vec<u8>>>,
     /// The source address of each push-pull that only read the state and sent none.
     pub readers: Mutex<Vec<IpAddr>>,
@@ -36,7 +36,7 @@ impl Alertmanager {
         let udp = network.bind(address).await.unwrap();
         let mut listener = network.listen(address).await.unwrap();
 
-        let table = Mutex::new(Guest::new(name, address, 1, b"", Instant::now()));
+        let table = Mutex::new(MemberTable::new(name, address, 1, b"", Instant::now()));
         let handle = Arc::new(Alertmanager { table, records: Mutex::default(), readers: Mutex::default() });
 
         let this = Arc::clone(&handle);

@@ -46,9 +46,9 @@ async fn nodes_on_loopback_join_share_and_notice_a_death() {
 #[tokio::test]
 async fn a_sealed_cluster_runs_on_loopback() {
     let mut lab = Lab::new(2);
-    let seal = |config| ClusterConfig { keys: vec![SecretKey::new(b"0123456789abcdef").unwrap()], ..config };
-    let a = node(&mut lab, "a", &[], seal).await;
-    let b = node(&mut lab, "b", &[&a], seal).await;
+    let with_secret = |config| ClusterConfig { keys: vec![SecretKey::new(b"0123456789abcdef").unwrap()], ..config };
+    let a = node(&mut lab, "a", &[], with_secret).await;
+    let b = node(&mut lab, "b", &[&a], with_secret).await;
     until("both see both", 5 * SECOND, || all_see(&[&a, &b])).await;
 
     a.put("k", 1, 100_000);
@@ -104,7 +104,7 @@ async fn everything_goes_over_mutual_tls_and_nobody_else_gets_in() {
 }
 
 #[tokio::test]
-async fn the_versions_of_both_sides_have_to_meet() {
+async fn nodes_connect_only_if_their_tls_versions_overlap() {
     let directory = tempfile::tempdir().unwrap();
     certificates(directory.path());
 

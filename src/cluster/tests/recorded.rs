@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::super::{
     SecretKey,
     codec::SwimCodec,
-    streams::{frames::Binding, seal::Seal},
+    streams::{frames::AssociatedData, seal::Keyring},
     wire::{BODY_HEAD_BYTES, Message, PACKET_HEAD_BYTES, cluster_id, identity_hash},
 };
 use crate::base::random::Random;
@@ -152,7 +152,7 @@ fn read_and_write(recording: &Recording) {
 }
 
 fn open_sealed(recording: &Recording) {
-    let seal = Seal::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
+    let keyring = Keyring::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
     let traffic = parse(recording.sealed);
     let sent = |channel, sender| -> Vec<&[u8]> {
         traffic
@@ -163,12 +163,15 @@ fn open_sealed(recording: &Recording) {
     };
 
     let (head, body) = sent("udp", "a")[0].split_at(PACKET_HEAD_BYTES);
-    assert!(head.ends_with(&cluster_id("")) && seal.open(head, body).is_some());
+    assert!(head.ends_with(&cluster_id("")) && keyring.open(head, body).is_some());
 
     let client = sent("0", "client-a");
     let server = sent("0", "server-b");
     for (frames, from_client) in [(&client, true), (&server, false)] {
-        let mut binding = Binding::new(client[0].try_into().unwrap(), server[0].try_into().unwrap(), from_client);
-        assert!(frames.len() > 2 && frames[1..].iter().all(|frame| seal.open(binding.next(), frame).is_some()));
+        let mut associated_data =
+            AssociatedData::new(client[0].try_into().unwrap(), server[0].try_into().unwrap(), from_client);
+        assert!(
+            frames.len() > 2 && frames[1..].iter().all(|frame| keyring.open(associated_data.next(), frame).is_some())
+        );
     }
 }

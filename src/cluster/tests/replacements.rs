@@ -31,8 +31,8 @@ async fn three(lab: &mut Lab, peers: &[&str]) -> [TestNode; 3] {
 /// Restarts `node` with the new flags `peers`. The node keeps the addresses that it has saved.
 async fn restart(lab: &mut Lab, node: TestNode, peers: &[&str]) -> TestNode {
     sleep(10 * SECOND).await;
-    let found_before = node.cluster.view().found.clone();
-    let config = ClusterConfig { found_before, ..config(&node.name, node.ip, peers) };
+    let previous_addresses = node.cluster.view().resolved_addresses.clone();
+    let config = ClusterConfig { previous_addresses, ..config(&node.name, node.ip, peers) };
     node.cluster.leave().await;
     lab.kill(node);
 

@@ -69,23 +69,23 @@ impl Release {
 }
 
 /// A network that makes its node look like one of `release`, by rewriting the node's messages.
-struct Foreign {
+struct OtherReleaseNetwork {
     net: Arc<dyn Network>,
     release: Release,
 }
 
-impl Network for Foreign {
+impl Network for OtherReleaseNetwork {
     fn bind(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Datagrams>>> {
         Box::pin(async move {
             let socket = self.net.bind(at).await?;
-            Ok(Box::new(ForeignUdp { socket, release: self.release }) as Box<dyn Datagrams>)
+            Ok(Box::new(OtherReleaseUdp { socket, release: self.release }) as Box<dyn Datagrams>)
         })
     }
 
     fn listen(&self, at: SocketAddr) -> BoxFuture<'_, io::Result<Box<dyn Listener>>> {
         Box::pin(async move {
             let listener = self.net.listen(at).await?;
-            Ok(Box::new(ForeignListener { listener, release: self.release }) as Box<dyn Listener>)
+            Ok(Box::new(OtherReleaseListener { listener, release: self.release }) as Box<dyn Listener>)
         })
     }
 
@@ -102,12 +102,12 @@ impl Network for Foreign {
     }
 }
 
-struct ForeignUdp {
+struct OtherReleaseUdp {
     socket: Box<dyn Datagrams>,
     release: Release,
 }
 
-impl Datagrams for ForeignUdp {
+impl Datagrams for OtherReleaseUdp {
     fn send(&self, to: SocketAddr, bytes: &[u8]) -> io::Result<()> {
         let (head, message) = bytes.split_at(PACKET_BYTES);
         for message in self.release.rewrite(message) {
@@ -132,12 +132,12 @@ impl Datagrams for ForeignUdp {
     }
 }
 
-struct ForeignListener {
+struct OtherReleaseListener {
     listener: Box<dyn Listener>,
     release: Release,
 }
 
-impl Listener for ForeignListener {
+impl Listener for OtherReleaseListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<(Box<dyn Stream>, SocketAddr)>> {
         Box::pin(async move {
             let (stream, from) = self.listener.accept().await?;
@@ -207,7 +207,7 @@ async fn cluster(lab: &mut Lab, release: Release, ours: u8) -> Vec<TestNode> {
         let is_ours = host <= ours;
         lab.kinds = if is_ours || release == Release::Older { vec![KIND] } else { vec![KIND, LATER_KIND] };
         let net = lab.net.host(ip(host));
-        let net = if is_ours { net } else { Arc::new(Foreign { net, release }) };
+        let net = if is_ours { net } else { Arc::new(OtherReleaseNetwork { net, release }) };
         nodes.push(lab.try_start(config(name, ip(host), &peers), TimeDelta::zero(), Some(net)).await.unwrap());
     }
 

@@ -16,7 +16,7 @@ use crate::{
     alert::{Entry, Fingerprint, Source},
     base::{
         clock::{Clock, Time, delta},
-        durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFE},
+        durations::{FETCH_BEFORE_END, ONE_POST, SHORT_LIFETIME},
     },
     cluster::codec::Blob,
     pipeline::notify::peer::{PeerGroup, SummaryStatus},
@@ -59,7 +59,7 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
         // the next post sends it to its peers anyway.
         let lifetime = end - alert.updated_at;
         let mut is_stale = false;
-        if lifetime <= SHORT_LIFE && !alert.is_event() {
+        if lifetime <= SHORT_LIFETIME && !alert.is_event() {
             next = next.min((lifetime / 8).to_std().unwrap_or_default());
             // A copy from a peer is asked for one scan earlier, so that it always has half of its lifetime left.
             let eighths = if entry.source() == Source::Sender { 4 } else { 5 };

@@ -233,7 +233,7 @@ impl Coordinator {
     /// Counts of rejected packets and streams, by reason.
     #[must_use]
     pub fn rejected_traffic(&self) -> Vec<(&'static str, u64)> {
-        self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.strangers().into())
+        self.membership.cluster().map_or_else(Vec::new, |cluster| cluster.rejected_traffic().into())
     }
 
     /// Returns the names of the peers whose alerts this node has recently ignored, because their configuration differs.

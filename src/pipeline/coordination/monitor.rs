@@ -96,7 +96,7 @@ impl Monitor {
         }
 
         // A cluster of two nodes drops an earlier correction, because it cannot have a majority for one.
-        let is_pair = view.settled && view.members.len() + view.absent.len() < 3;
+        let is_pair = view.settled && view.members.len() + view.memberless.len() < 3;
         let current = self.correction.get();
         let wanted = if is_pair { view.clock_correction() } else { view.clock_correction_after(current) };
         let wanted = if wanted.abs() < CLOCK_ERROR { TimeDelta::zero() } else { wanted };

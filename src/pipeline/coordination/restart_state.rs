@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::{
     base::storage::SmallFiles,
-    cluster::{Found, View},
+    cluster::{ResolvedAddress, View},
 };
 
 /// The file with the peers' names, one on each line.
@@ -32,11 +32,11 @@ fn write(disk: &dyn SmallFiles, file: &str, text: &str) {
 }
 
 /// Loads the peers' addresses that were saved before the restart. Lines that cannot be parsed are skipped.
-pub fn load_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
+pub fn load_addresses(disk: &dyn SmallFiles) -> Vec<ResolvedAddress> {
     let resolved = |line: &str| {
         let (host, rest) = line.split_once(' ')?;
         let (address, name) = rest.split_once(' ')?;
-        Some(Found { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
+        Some(ResolvedAddress { host: host.to_owned(), address: address.parse().ok()?, name: name.to_owned() })
     };
 
     let bytes = disk.read(ADDRESSES_FILE).ok().flatten().unwrap_or_default();
@@ -47,7 +47,7 @@ pub fn load_addresses(disk: &dyn SmallFiles) -> Vec<Found> {
 pub(super) struct SavedPeers {
     disk: Arc<dyn SmallFiles>,
     saved: BTreeSet<String>,
-    addresses: Vec<Found>,
+    addresses: Vec<ResolvedAddress>,
     missing: BTreeSet<String>,
     since: Instant,
 }
@@ -68,12 +68,12 @@ impl SavedPeers {
     /// `--cluster.peer` turns out to lead only to this node and to Alertmanagers.
     pub fn on_view(&mut self, view: &View) {
         // Before the first DNS lookup the view has no addresses, and the saved ones may still be needed.
-        let is_complete = !view.found.is_empty() || (view.names.is_empty() && !view.expects_peers);
-        if is_complete && view.found != self.addresses {
-            let whole = view.found.iter().filter(|resolved| !resolved.name.contains('\n'));
-            let line = |Found { host, address, name }: &Found| format!("{host} {address} {name}\n");
+        let is_complete = !view.resolved_addresses.is_empty() || (view.host_lookups.is_empty() && !view.expects_peers);
+        if is_complete && view.resolved_addresses != self.addresses {
+            let whole = view.resolved_addresses.iter().filter(|resolved| !resolved.name.contains('\n'));
+            let line = |ResolvedAddress { host, address, name }: &ResolvedAddress| format!("{host} {address} {name}\n");
             write(&*self.disk, ADDRESSES_FILE, &whole.map(line).collect::<String>());
-            self.addresses.clone_from(&view.found);
+            self.addresses.clone_from(&view.resolved_addresses);
         }
 
         let is_meant_to_be_alone = view.settled && !view.expects_peers;
@@ -177,10 +177,13 @@ mod tests {
     async fn addresses_are_read_back_and_outlast_a_start_without_any() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        let resolved =
-            vec![Found { host: "am.svc".into(), address: "[fd00::1]:9094".parse().unwrap(), name: "a b".into() }];
+        let resolved = vec![ResolvedAddress {
+            host: "am.svc".into(),
+            address: "[fd00::1]:9094".parse().unwrap(),
+            name: "a b".into(),
+        }];
 
-        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: resolved.clone(), ..view(&[]) });
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { resolved_addresses: resolved.clone(), ..view(&[]) });
         SavedPeers::load(Arc::clone(&disk), now).on_view(&view(&[]));
         assert_eq!(load_addresses(&*disk), resolved);
 
@@ -192,10 +195,13 @@ mod tests {
     async fn fixed_addresses_are_kept_until_a_start_without_peers() {
         let disk: Arc<dyn SmallFiles> = Arc::new(MemoryDisk::new());
         let now = Clock::simulated(Time::UNIX_EPOCH).monotonic();
-        let resolved =
-            vec![Found { host: "fd00::1".into(), address: "[fd00::1]:9094".parse().unwrap(), name: String::new() }];
+        let resolved = vec![ResolvedAddress {
+            host: "fd00::1".into(),
+            address: "[fd00::1]:9094".parse().unwrap(),
+            name: String::new(),
+        }];
 
-        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { found: resolved.clone(), ..view(&[]) });
+        SavedPeers::load(Arc::clone(&disk), now).on_view(&View { resolved_addresses: resolved.clone(), ..view(&[]) });
         assert_eq!(load_addresses(&*disk), resolved);
 
         SavedPeers::load(Arc::clone(&disk), now).on_view(&View { expects_peers: false, ..view(&[]) });

@@ -13,7 +13,7 @@ use super::attempt::{CutOff, Failure};
 use crate::{
     base::{
         clock::{Clock, Time},
-        durations::{ATTEMPT_LIMIT_MAX, FLOOR_SLACK, SLOW_REQUEST},
+        durations::{ATTEMPT_LIMIT_MAX, SEND_DEADLINE_SLACK, SLOW_REQUEST},
     },
     net::http_client::{Connecting, Hold},
     pipeline::{
@@ -88,7 +88,7 @@ impl Permit {
 
             let peer_sends = self.peer.peer_attempts(&target.key, content.log_count()).in_flight_until.is_some();
             if connecting.is_waiting() || peer_sends {
-                *send_deadline = now + FLOOR_SLACK;
+                *send_deadline = now + SEND_DEADLINE_SLACK;
             } else if self.take_back(target, content, *send_deadline).await {
                 loan = None;
             }
@@ -113,7 +113,7 @@ impl Permit {
             log_count: content.log_count(),
         };
         self.peer.end(&target.key, AttemptEnd::Failed(failing));
-        Some(Loan { _hold: hold, send_deadline: self.clock.monotonic() + FLOOR_SLACK })
+        Some(Loan { _hold: hold, send_deadline: self.clock.monotonic() + SEND_DEADLINE_SLACK })
     }
 
     /// Asks the peers again, once the request has connected. Returns whether this node has the claim and may write its

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     base::{
         clock::{Clock, Time},
-        durations::{ALERTMANAGER_SETTLES, LANE_WAIT_MAX, LOGIN_PAUSE},
+        durations::{ALERTMANAGER_SETTLES, LOGIN_PAUSE, SLOT_WAIT_MAX},
         metrics::Metrics,
         random::Random,
     },
@@ -236,7 +236,7 @@ impl Deliveries {
             return None;
         }
         if !jobs.limiter.force(&target.integration.integration_key, key) {
-            self.timers.set(now + LANE_WAIT_MAX, Timer::SendDeadline(Box::new(key.clone())));
+            self.timers.set(now + SLOT_WAIT_MAX, Timer::SendDeadline(Box::new(key.clone())));
             return None;
         }
 
@@ -458,9 +458,9 @@ impl Deliveries {
             self.count_running(jobs);
         } else {
             self.metrics.notifications_in_flight_limit_reached_total.inc();
-            self.timers.set(now + LANE_WAIT_MAX, Timer::QueuedAttempts);
+            self.timers.set(now + SLOT_WAIT_MAX, Timer::QueuedAttempts);
             self.timers.set(
-                send_deadline.at().max(now + 2 * LANE_WAIT_MAX),
+                send_deadline.at().max(now + 2 * SLOT_WAIT_MAX),
                 Timer::SendDeadline(Box::new(target.key.clone())),
             );
         }

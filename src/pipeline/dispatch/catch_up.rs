@@ -49,7 +49,8 @@ impl CatchUp {
     }
 
     pub fn is_needed(&self) -> bool {
-        !self.peer.is_alone() && self.last_run_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().returned_at())
+        !self.peer.is_alone()
+            && self.last_run_at.lock().is_none_or(|at| Some(at) < self.alerts.pauses().long_pause_ended_at())
     }
 
     /// Asks the peers for their groups, and adopts their flush times. The caller must flush no group meanwhile.

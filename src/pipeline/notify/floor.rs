@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::base::durations::{ATTEMPT_LIMIT_MAX, FLOOR_SLACK, FLOOR_SLACK_STARVED};
+use crate::base::durations::{ATTEMPT_LIMIT_MAX, SEND_DEADLINE_SLACK, SEND_DEADLINE_SLACK_STARVED};
 
 /// The latest time for the next attempt of one notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,13 +48,13 @@ impl SendDeadline {
     /// because the process is being paused again and again.
     #[must_use]
     pub fn asks_at(&self) -> Option<Instant> {
-        (!self.is_starved).then_some(self.moment + FLOOR_SLACK / 3)
+        (!self.is_starved).then_some(self.moment + SEND_DEADLINE_SLACK / 3)
     }
 
     /// Returns the deadline itself, from which this node sends without waiting for its peers.
     #[must_use]
     pub fn at(&self) -> Instant {
-        self.moment + if self.is_starved { FLOOR_SLACK_STARVED } else { FLOOR_SLACK }
+        self.moment + if self.is_starved { SEND_DEADLINE_SLACK_STARVED } else { SEND_DEADLINE_SLACK }
     }
 
     /// Postpones the deadline because another process reports a request in flight. The report is valid until `until`.

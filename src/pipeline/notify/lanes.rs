@@ -13,7 +13,7 @@ use std::{
 use tokio::time::Instant;
 
 use crate::base::{
-    durations::{LANE_WAIT_MAX, PROBE_GAP},
+    durations::{PROBE_GAP, SLOT_WAIT_MAX},
     shrink::shrink,
 };
 
@@ -166,7 +166,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
                 // Skip the jobs that `force` has started, since it leaves them in their queues.
                 while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
                 if job.is_none() && has_room {
-                    job = queue.pop_front_if(|(_, since)| has_slot || *since + LANE_WAIT_MAX <= now);
+                    job = queue.pop_front_if(|(_, since)| has_slot || *since + SLOT_WAIT_MAX <= now);
                 }
             }
 
@@ -293,7 +293,7 @@ mod tests {
 
         limiter.leave(&integration_key("a"));
         assert_eq!(started(&mut limiter, at), [64]);
-        assert_eq!(started(&mut limiter, at + LANE_WAIT_MAX), [65, 66]);
+        assert_eq!(started(&mut limiter, at + SLOT_WAIT_MAX), [65, 66]);
     }
 
     #[test]
@@ -303,7 +303,7 @@ mod tests {
         limiter.failed(&integration_key("a"), &9);
         assert_eq!(enter(&mut limiter, "a", 0..4, at), 4);
         assert_eq!(enter(&mut limiter, "a", 9..12, at) + enter(&mut limiter, "b", 20..22, at), 0);
-        assert!(started(&mut limiter, at + LANE_WAIT_MAX).is_empty());
+        assert!(started(&mut limiter, at + SLOT_WAIT_MAX).is_empty());
 
         for _ in 0..4 {
             limiter.leave(&integration_key("a"));

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     base::{clock::Time, metrics::BuildInfo},
-    cluster::{Absent, Program},
+    cluster::{MemberlessAddress, Program},
     config::{Loaded, Route},
     pipeline::dispatch::HeldEnds,
 };
@@ -29,7 +29,7 @@ pub struct ClusterStatus {
     /// The details of all known members. They appear under the JSON key `members`, which Alertmanager does not have.
     pub members: Vec<MemberStatus>,
     /// The `--cluster.peer` addresses at which there is no member. Only the web UI shows them.
-    pub absent: Vec<Absent>,
+    pub absent: Vec<MemberlessAddress>,
     /// Set while "resolved" notifications for expired alerts are held back, because unreachable peers may still receive
     /// those alerts. It appears under the JSON key `heldEnds`.
     pub held_ends: Option<HeldEnds>,

@@ -6,7 +6,7 @@ use super::{
     snapshot::failing::FailingReceiver,
     times::Moment,
 };
-use crate::{alert::Answered, cluster::Absent, history::shadow::Standing, web::api::ClusterStatus};
+use crate::{alert::Answered, cluster::MemberlessAddress, history::shadow::Standing, web::api::ClusterStatus};
 
 /// The tabs in the header. [`Tab::None`] is for a page that belongs to no tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,8 +107,9 @@ impl Health {
             .iter()
             .filter(|member| member.state == "down")
             .map(|member| node_text(cluster, &member.name));
-        let name =
-            |peer: &Absent| peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone());
+        let name = |peer: &MemberlessAddress| {
+            peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone())
+        };
         let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();
 
         match &*gone {
@@ -178,7 +179,8 @@ mod tests {
         assert_eq!((one_gone.short.as_str(), one_gone.is_bad), ("2 of 3 nodes", true));
         assert!(one_gone.long.starts_with("b is unreachable"));
 
-        let left = Absent { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
+        let left =
+            MemberlessAddress { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
         let name = Some("a".to_owned());
         let status = ClusterStatus { name, settled: true, absent: vec![left], ..ClusterStatus::default() };
         assert_eq!(Health::of(&status, false).long, "c is unreachable");

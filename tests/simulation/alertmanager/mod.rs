@@ -23,7 +23,7 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use carillon::{
     base::{clock::Clock, storage::MemoryDisk},
-    cluster::{Network, memberlist::Guest},
+    cluster::{Network, memberlist::MemberTable},
 };
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -132,7 +132,7 @@ struct State {
     flushed_at: Option<Wall>,
     /// The last flush of each alert.
     last_flushes: BTreeMap<Arc<Labels>, Wall>,
-    members: Guest,
+    members: MemberTable,
     records: records::Records,
     gossip: Vec<member::Broadcast>,
     is_leaving: bool,
@@ -155,7 +155,7 @@ impl Alertmanager {
             told: BTreeMap::new(),
             flushed_at: None,
             last_flushes: BTreeMap::new(),
-            members: Guest::new(name, address, 1, b"", setup.clock.monotonic()),
+            members: MemberTable::new(name, address, 1, b"", setup.clock.monotonic()),
             records: records::Records::load(&setup.disk),
             gossip: Vec::new(),
             is_leaving: false,

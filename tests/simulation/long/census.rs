@@ -109,7 +109,7 @@ fn tables(node: &Node) -> Vec<(Figure, u64)> {
         ("log entries", state.nflog.len()),
         ("log histories", state.nflog.all().iter().map(|(_, entry)| entry.histories().len()).sum()),
         ("digest keys", state.replica().digest_keys()),
-        ("peers", view.peers_held),
+        ("peers", view.peer_table_len),
         ("stored alerts", stored(Table::Alerts)),
         ("stored silences", stored(Table::Silences)),
         ("stored log entries", stored(Table::Log)),

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_are_shared_and_rationed_by_time_and_size() {
+    fn reads_are_shared_and_rate_limited_by_time_and_size() {
         let start = Instant::now();
         let (guard, _waiting) = mpsc::channel(1);
         let mut link = Link::new(start);

@@ -25,7 +25,7 @@ use crate::cluster::{
     env::{Env, Event},
     identity::Identity,
     memberlist::{
-        Guest, META, Output, Remote,
+        META, MemberTable, Output, Remote,
         records::{self, Record},
         streams::{self, StreamEvent},
         wire::{Message, PACKET_BYTES_MAX, Part, Ping, WireError},
@@ -49,11 +49,11 @@ const TCP_PINGS_MAX: usize = 64;
 
 pub(super) struct Alertmanagers {
     env: Arc<Env>,
-    guest: Guest,
+    member_table: MemberTable,
     /// The pending sends and reads for each live Alertmanager, by its address.
     links: BTreeMap<SocketAddr, Link>,
     /// The addresses of the live Carillon peers that understand memberlist's packets.
-    other_guests: Vec<SocketAddr>,
+    carillon_peers: Vec<SocketAddr>,
     exchanges: Exchanges,
     /// When the next periodic push-pull is due.
     exchange_at: Instant,
@@ -74,9 +74,9 @@ impl Alertmanagers {
         // Alertmanager of the same name.
         let incarnation = u32::try_from(own.generation / 1000).unwrap_or(1);
         Alertmanagers {
-            guest: Guest::new(&own.name, own.address, incarnation, META, now),
+            member_table: MemberTable::new(&own.name, own.address, incarnation, META, now),
             links: BTreeMap::new(),
-            other_guests: Vec::new(),
+            carillon_peers: Vec::new(),
             exchanges: Exchanges::default(),
             exchange_at: now + env.config.push_pull_interval,
             aliases: BTreeMap::new(),
@@ -100,19 +100,19 @@ impl Alertmanagers {
     /// Returns the addresses of the Carillon nodes that the Alertmanagers list as members and that are not in `peers`.
     pub fn unknown_peers(&self, peers: &Peers) -> Vec<SocketAddr> {
         let unknown =
-            self.guest.members().filter(|member| member.is_carillon() && peers.get(&member.node.name).is_none());
+            self.member_table.members().filter(|member| member.is_carillon() && peers.get(&member.node.name).is_none());
         unknown.map(|member| member.node.address).filter(|address| peers.at(*address).is_none()).collect()
     }
 
     pub fn deadline(&self) -> Option<Instant> {
-        self.links.values().filter_map(Link::deadline).chain(self.guest.deadline()).min()
+        self.links.values().filter_map(Link::deadline).chain(self.member_table.deadline()).min()
     }
 
     /// Runs the pings, push-pulls and sends that are due. Returns whether the set of live Alertmanagers has changed.
     pub fn advance(&mut self, transport: &mut Transport, now: Instant) -> bool {
-        self.guest.advance(now);
+        self.member_table.advance(now);
         let changed = self.follow_members(now);
-        for output in self.guest.take_output() {
+        for output in self.member_table.take_output() {
             self.on_output(output, transport, now);
         }
 
@@ -134,7 +134,7 @@ impl Alertmanagers {
     /// Handles a pause in which this process did not run for `delay`: postpones the members' timeouts, and requests a
     /// push-pull with each Alertmanager.
     pub fn on_pause(&mut self, delay: Duration, now: Instant) {
-        self.guest.postpone(delay);
+        self.member_table.postpone(delay);
         self.exchange_with_all(now);
     }
 
@@ -170,23 +170,23 @@ impl Alertmanagers {
     /// Tells the live Alertmanagers that this node leaves. One that misses the message finds out by probing.
     pub async fn leave(&self) {
         let leaves: Vec<_> =
-            self.links.keys().map(|to| streams::leave(&self.env, *to, self.guest.own().clone())).collect();
+            self.links.keys().map(|to| streams::leave(&self.env, *to, self.member_table.own().clone())).collect();
         join_all(leaves).await;
     }
 
     pub fn on_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) {
         match Message::decode(packet, &self.env.config.label) {
-            Ok(_) if self.env.seal.is_on() => self.env.reject_alertmanager(from),
+            Ok(_) if self.env.keyring.encrypts() => self.env.reject_alertmanager(from),
             Ok(_) if !self.env.shared().open => {}
             Ok(messages) => {
                 for message in messages {
-                    self.guest.on_message(message, from, now);
+                    self.member_table.on_message(message, from, now);
                 }
             }
             Err(error) => {
                 let reason = if error == WireError::Label { "label" } else { "foreign" };
-                self.env.stranger(reason);
-                self.env.strangers.log(reason, from, now);
+                self.env.count_rejected(reason);
+                self.env.rejected_traffic.log(reason, from, now);
             }
         }
     }
@@ -197,11 +197,11 @@ impl Alertmanagers {
             StreamEvent::Members(..) | StreamEvent::Ping(..) if !self.env.shared().open => {}
             // Sending a reply fails only if its stream has ended.
             StreamEvent::Members(theirs, reply) => {
-                self.guest.on_nodes(theirs, now);
-                let _ = reply.send(self.guest.nodes(now));
+                self.member_table.on_nodes(theirs, now);
+                let _ = reply.send(self.member_table.nodes(now));
             }
-            StreamEvent::Ping(ping, reply) => _ = reply.send(self.guest.on_ping(&ping, now)),
-            StreamEvent::Ack(ack) => self.guest.on_stream_ack(ack, now),
+            StreamEvent::Ping(ping, reply) => _ = reply.send(self.member_table.on_ping(&ping, now)),
+            StreamEvent::Ack(ack) => self.member_table.on_stream_ack(ack, now),
             StreamEvent::Packet(packet, from) => self.on_packet(&packet, from, now),
             StreamEvent::Merged(records) => self.forward(records, transport, now),
             StreamEvent::Joined { to, .. } => _ = self.aliases.insert(to, now),
@@ -227,23 +227,23 @@ impl Alertmanagers {
     /// Alertmanager has replaced, announces the Alertmanagers to the peers, and confirms suspicions of peers that are
     /// gone.
     pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
-        self.other_guests =
+        self.carillon_peers =
             peers.live().filter(|peer| peer.speaks_memberlist()).map(|peer| peer.identity.address).collect();
 
-        for member in self.guest.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
+        for member in self.member_table.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
             peers.on_replaced(&member.node.name, member.node.address, now);
 
             // This node does not gossip in memberlist, so its peers would otherwise not learn of an Alertmanager that
             // joined through it.
             let packet = Message::Alive(member.node.clone()).encode(&self.env.config.label);
-            for to in &self.other_guests {
+            for to in &self.carillon_peers {
                 transport.send_memberlist(*to, &packet);
             }
         }
 
         for peer in peers.iter().filter(|peer| !peer.is_live()) {
             if self.live.iter().all(|(name, _)| **name != *peer.identity.name) {
-                self.guest.confirm_suspicion(&peer.identity.name, now);
+                self.member_table.confirm_suspicion(&peer.identity.name, now);
             }
         }
 
@@ -276,12 +276,17 @@ impl Alertmanagers {
     pub fn replaced(&self, peers: &Peers, now: Instant) -> Vec<String> {
         let is_member =
             |name: &str| peers.get(name).is_some() || self.current(peers, now).any(|member| member.node.name == name);
-        self.guest.counted(now).map(|member| &member.node.name).filter(|name| !is_member(name)).cloned().collect()
+        self.member_table
+            .counted(now)
+            .map(|member| &member.node.name)
+            .filter(|name| !is_member(name))
+            .cloned()
+            .collect()
     }
 
     /// Returns the Alertmanagers whose name or address has not passed to another process.
     fn current(&self, peers: &Peers, now: Instant) -> impl Iterator<Item = &Remote> {
-        self.guest.probed().filter(move |member| {
+        self.member_table.probed().filter(move |member| {
             let name = &member.node.name;
             let address = member.node.address;
             let is_peer = peers.get(name).is_some_and(|peer| !matches!(peer.status(), Status::Left(_)))
@@ -324,7 +329,7 @@ impl Alertmanagers {
     /// Adds a link for each Alertmanager that has become live, and removes the links of those that are gone. Returns
     /// whether the set of live Alertmanagers has changed.
     fn follow_members(&mut self, now: Instant) -> bool {
-        let current = || self.guest.live(now).map(|member| (&member.node.name, member.node.address));
+        let current = || self.member_table.live(now).map(|member| (&member.node.name, member.node.address));
         let changed = !current().eq(self.live.iter().map(|(name, address)| (name, *address)));
         if changed {
             let live: BTreeSet<_> = current().map(|(name, address)| (name.clone(), address)).collect();
@@ -382,9 +387,9 @@ impl Alertmanagers {
         if records.len() <= FORWARDED_PACKETS_MAX {
             records.retain(|record| {
                 let is_sent = if has_others {
-                    self.send_packet(record, self.links.keys().chain(&self.other_guests), transport)
+                    self.send_packet(record, self.links.keys().chain(&self.carillon_peers), transport)
                 } else {
-                    self.send_packet(record, self.other_guests.iter(), transport)
+                    self.send_packet(record, self.carillon_peers.iter(), transport)
                 };
                 !is_sent
             });
@@ -434,8 +439,8 @@ impl Alertmanagers {
     fn start_exchanges(&mut self, now: Instant) {
         // A raised incarnation means that this node has refuted a report of its death. The packets of that refutation
         // may be lost, and Alertmanagers send no records to a member that they think dead.
-        if self.incarnation != self.guest.own().incarnation {
-            self.incarnation = self.guest.own().incarnation;
+        if self.incarnation != self.member_table.own().incarnation {
+            self.incarnation = self.member_table.own().incarnation;
             self.exchange_with_all(now);
         }
 

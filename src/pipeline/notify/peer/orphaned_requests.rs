@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::claim::{Claim, ClaimPhase, KeyId, Name, millis};
-use crate::base::durations::ORPHAN_LIFE_MAX;
+use crate::base::durations::ORPHANED_REQUEST_AGE_MAX;
 
 /// The sequence number that marks a relayed claim as an orphaned request. No real claim has this number.
 const ORPHANED: u64 = 0;
@@ -25,7 +25,7 @@ struct Orphan {
 impl Orphans {
     /// Records as orphaned the request that the node `holder` began at `started` with the timeout `limit`.
     pub fn adopt(&mut self, holder: &Name, started: Instant, limit: Duration, now: Instant) {
-        let until = started + limit.min(ORPHAN_LIFE_MAX);
+        let until = started + limit.min(ORPHANED_REQUEST_AGE_MAX);
         if until > now {
             self.0.retain(|orphan| orphan.holder != *holder);
             self.0.push(Orphan { holder: holder.clone(), started, until });

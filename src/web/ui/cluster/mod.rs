@@ -26,7 +26,7 @@ use super::{
 use crate::{
     alert::Fingerprint,
     base::clock::delta,
-    cluster::{Absent, Program},
+    cluster::{MemberlessAddress, Program},
     pipeline::{
         dispatch::{Dispatcher, IntegrationStatus},
         notify::peer::claims::ClaimPhase,
@@ -316,7 +316,7 @@ fn verdict(cx: &Context<'_>, cluster: &ClusterStatus) -> Verdict {
     Verdict { class: " w", icon: Icon("half", "warn"), title: format!("{alive} of {total} nodes are alive."), texts }
 }
 
-fn absence(peer: &Absent, time: &LocalTime) -> Html {
+fn absence(peer: &MemberlessAddress, time: &LocalTime) -> Html {
     let left = peer.left.as_ref().map(|(name, ago)| {
         html!("<b><bdi>{}</bdi></b> left at {} and ", Shown(name), time.clock(time.now - delta(*ago)))
     });

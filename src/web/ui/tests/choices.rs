@@ -169,10 +169,10 @@ async fn a_node_without_a_name_is_shown_with_its_address() {
 
 #[tokio::test]
 async fn the_cluster_page_shows_alertmanagers_and_a_configured_node_that_has_left() {
-    use crate::cluster::{Absent, Program};
+    use crate::cluster::{MemberlessAddress, Program};
     let members = vec![member(0), MemberStatus { program: Program::Alertmanager, ..member(1) }];
     let left = Some(("<n2>".to_owned(), std::time::Duration::from_secs(60)));
-    let absent = vec![Absent { address: "127.0.0.1:9413".parse().unwrap(), left }];
+    let absent = vec![MemberlessAddress { address: "127.0.0.1:9413".parse().unwrap(), left }];
     let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, absent, ..ClusterStatus::default() };
 
     let page = Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "").page("/cluster").await;
