@@ -29,7 +29,7 @@ pub struct Bounds {
 
 /// [`Bounds`] with the defaults filled in.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reach {
+pub(super) struct EffectiveBounds {
     pub newest_start: Time,
     /// The latest `startsAt` to which the explicit resolution applies, and the end that it gave. `None` if the alert
     /// was not resolved explicitly.
@@ -37,7 +37,7 @@ pub(super) struct Reach {
     pub fires_until: Option<Time>,
 }
 
-impl Reach {
+impl EffectiveBounds {
     pub fn of(alert: &Alert) -> Self {
         let bounds = alert.bounds.as_deref().copied().unwrap_or_default();
         let newest_start = bounds.newest_start.unwrap_or(alert.starts_at);
@@ -45,9 +45,9 @@ impl Reach {
 
         if alert.explicit {
             let through = bounds.ended_through.unwrap_or_else(|| least_through(end, newest_start));
-            Reach { newest_start, ended: Some((through, end)), fires_until: bounds.fires_until }
+            EffectiveBounds { newest_start, ended: Some((through, end)), fires_until: bounds.fires_until }
         } else {
-            Reach { newest_start, ended: None, fires_until: Some(end) }
+            EffectiveBounds { newest_start, ended: None, fires_until: Some(end) }
         }
     }
 
@@ -56,7 +56,7 @@ impl Reach {
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         let newest_start = self.newest_start.max(other.newest_start);
-        Reach {
+        EffectiveBounds {
             newest_start,
             ended: self.ended.max(other.ended).filter(|(through, _)| firings::covers(*through, newest_start)),
             fires_until: self.fires_until.max(other.fires_until),
@@ -100,15 +100,15 @@ impl Alert {
     /// Makes decoded bounds consistent with the alert, so that merging it with itself changes nothing.
     pub fn normalize_bounds(&mut self) {
         if self.bounds.is_some() || self.ends_at == Some(Time::MAX_UTC) {
-            let reach = Reach::of(self);
-            reach.joined(reach).put_into(self);
+            let bounds = EffectiveBounds::of(self);
+            bounds.joined(bounds).put_into(self);
         }
     }
 
     /// Resolves the alert explicitly at `end`. This is for a copy from a peer that has missed the resolution.
     pub fn end_at(&mut self, end: Time) {
-        let reach = Reach::of(self);
-        Reach { ended: Some((least_through(end, reach.newest_start), end)), ..reach }.put_into(self);
+        let bounds = EffectiveBounds::of(self);
+        EffectiveBounds { ended: Some((least_through(end, bounds.newest_start), end)), ..bounds }.put_into(self);
     }
 
     /// Whether the alert was ever posted as firing under its current firing number.
@@ -121,7 +121,7 @@ impl Alert {
     /// never posted as firing under its current firing number.
     #[must_use]
     pub fn fires_until(&self) -> Option<Time> {
-        Reach::of(self).fires_until
+        EffectiveBounds::of(self).fires_until
     }
 
     /// Returns the newest `startsAt` that was posted under the current firing number.
@@ -138,12 +138,12 @@ impl Posted<'_> {
     }
 
     /// Returns the bounds of a new firing that begins with this post.
-    pub(super) fn reach(&self, now: Time) -> Reach {
+    pub(super) fn initial_bounds(&self, now: Time) -> EffectiveBounds {
         let newest_start = self.own_start(now);
         let is_over = self.ends_at <= now;
         let through = least_through(self.ends_at, newest_start).max(self.starts_at);
 
-        Reach {
+        EffectiveBounds {
             newest_start,
             ended: is_over.then_some((through, self.ends_at)),
             fires_until: (!is_over).then_some(self.ends_at),
@@ -151,10 +151,10 @@ impl Posted<'_> {
     }
 
     /// Returns the bounds of `alert` after this firing post, which keeps the firing number and moves the end to `end`.
-    pub(super) fn reach_of_firing(&self, alert: &Alert, end: Time) -> Reach {
+    pub(super) fn bounds_after_firing(&self, alert: &Alert, end: Time) -> EffectiveBounds {
         let newest_start =
             if self.start_given { alert.newest_start().max(self.starts_at) } else { alert.newest_start() };
-        Reach { newest_start, ended: None, fires_until: Some(end) }
+        EffectiveBounds { newest_start, ended: None, fires_until: Some(end) }
     }
 
     /// Returns the bounds of `alert` after this post has resolved it at `end`.
@@ -162,9 +162,9 @@ impl Posted<'_> {
     /// As on a single Alertmanager, a resolution ends whatever was posted before it, to any node. That matters because
     /// a script may give the time of each post as the start, and backdate its end. A repeated resolution does not apply
     /// to any further starts.
-    pub(super) fn reach_of_end(&self, alert: &Alert, end: Time, now: Time) -> Reach {
-        let known = Reach::of(alert);
-        let newest_start = self.reach_of_firing(alert, end).newest_start;
+    pub(super) fn bounds_after_end(&self, alert: &Alert, end: Time, now: Time) -> EffectiveBounds {
+        let known = EffectiveBounds::of(alert);
+        let newest_start = self.bounds_after_firing(alert, end).newest_start;
 
         let is_last_word = alert.starts_at < newest_start
             || now - end < BACKDATED_MAX
@@ -172,6 +172,6 @@ impl Posted<'_> {
         let covered = known.ended.map_or(if is_last_word { now } else { newest_start }, |(through, _)| through);
         let through = least_through(end, newest_start).max(covered).max(self.starts_at);
 
-        Reach { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
+        EffectiveBounds { newest_start, ended: Some((through, end)), fires_until: known.fires_until }
     }
 }

@@ -14,7 +14,7 @@ use crate::base::{
 /// The time of an alert's end or of a notification, with the number of the firing that it belongs to.
 #[derive(Clone, Copy, Debug)]
 pub struct Dated {
-    pub period: u64,
+    pub firing_number: u64,
     pub at: Time,
 }
 
@@ -49,8 +49,9 @@ pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Ti
     let newest_start = alert.newest_start();
     let is_recent = |at: Time| at - newest_start < NETWORK_DELAY;
 
-    let is_repeated =
-        alert.period > 1 && start != newest_start && clock::is_after(alert.accepted_at, posted.ends_at, CLOCK_ERROR);
+    let is_repeated = alert.firing_number > 1
+        && start != newest_start
+        && clock::is_after(alert.accepted_at, posted.ends_at, CLOCK_ERROR);
     // Some scripts give the time of each post as the start, and backdate their end. Their newest start is only the time
     // of their last post, and no new firing.
     let is_overtaken = (alert.starts_at..newest_start).contains(&posted.ends_at)
@@ -69,21 +70,24 @@ pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Ti
 /// at time 100, and a new node gives the number 1 to the firing that starts at 200.
 pub(super) fn follows(lower: &Alert, higher: &Alert) -> bool {
     let began = lower.starts_at.min(lower.accepted_at);
-    lower.period < higher.period && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began)
+    lower.firing_number < higher.firing_number && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began)
 }
 
 /// Whether `new` is a later firing than the explicitly resolved `old`, although its firing number is not higher. A
 /// script may reuse its start, so the test is that `new` was accepted more than `HOLD` after the end of `old`.
 pub(super) fn came_long_after(new: &Alert, old: &Alert) -> bool {
     let is_later = |end: Time| new.accepted_at - end.max(old.accepted_at) > clock::delta(HOLD);
-    old.explicit && new.period <= old.period && new.has_fired() && old.ends_at.is_some_and(is_later)
+    old.explicit && new.firing_number <= old.firing_number && new.has_fired() && old.ends_at.is_some_and(is_later)
 }
 
 /// Whether `lower` and `higher` are the same firing under different firing numbers. Example: a node gets no post from
 /// time 0 to 300, sees the alert expire, and begins firing 2 at 310. Its peer has had all posts, and gets another for
 /// firing 1 at 320.
 pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
-    lower.period < higher.period && !lower.explicit && !higher.explicit && lower.updated_at > higher.updated_at
+    lower.firing_number < higher.firing_number
+        && !lower.explicit
+        && !higher.explicit
+        && lower.updated_at > higher.updated_at
 }
 
 /// Whether the resolution of `lower` at `end` also ends `higher`, which has a higher firing number. Example: this node
@@ -99,7 +103,7 @@ pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
         && clock::is_after(higher.updated_at, end, CLOCK_ERROR)
         && clock::is_after(lower.updated_at, higher.updated_at, CLOCK_ERROR);
 
-    lower.period < higher.period
+    lower.firing_number < higher.firing_number
         && lower.has_fired()
         && !goes_on
         && !lower.ends_at.is_some_and(is_doubtful)
@@ -109,7 +113,7 @@ pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
 /// Whether `end`, which was remembered of a garbage-collected alert, ends the firing in the peer's copy `alert`.
 #[must_use]
 pub fn is_collected_end_of(end: Dated, alert: &Alert) -> bool {
-    alert.period <= end.period
+    alert.firing_number <= end.firing_number
         && alert.newest_start() < end.at
         && !clock::is_after(alert.accepted_at, end.at, NETWORK_DELAY)
 }
@@ -117,8 +121,8 @@ pub fn is_collected_end_of(end: Dated, alert: &Alert) -> bool {
 /// Whether the "resolved" notification that was sent at `notified_at` is about the current firing of `alert`.
 /// `firing_number` is `None` if an Alertmanager sent it, since Alertmanager does not number firings.
 #[must_use]
-pub fn is_notified_end_of(period: Option<u64>, ends_at: Time, notified_at: Time, alert: &Alert) -> bool {
-    period.is_none_or(|period| period >= alert.period)
+pub fn is_notified_end_of(firing_number: Option<u64>, ends_at: Time, notified_at: Time, alert: &Alert) -> bool {
+    firing_number.is_none_or(|firing_number| firing_number >= alert.firing_number)
         && alert.accepted_at <= notified_at
         && alert.newest_start() <= ends_at
 }
@@ -126,13 +130,13 @@ pub fn is_notified_end_of(period: Option<u64>, ends_at: Time, notified_at: Time,
 /// Whether `end` is the end of the firing that was `notified`, or of a later firing.
 #[must_use]
 pub fn ends_notified(end: Dated, notified: Dated) -> bool {
-    notified.period <= end.period && notified.at < end.at
+    notified.firing_number <= end.firing_number && notified.at < end.at
 }
 
 /// Whether `end` belongs to a firing before the one that was `notified`.
 #[must_use]
 pub fn precedes_notified(end: Dated, notified: Dated) -> bool {
-    end.period < notified.period && end.at <= notified.at
+    end.firing_number < notified.firing_number && end.at <= notified.at
 }
 
 /// Whether an end that was posted at `end_posted_at` belongs to a firing before the one that an Alertmanager notified

@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_is_bounded() {
+    fn the_tables_stay_within_their_limit_for_many_distinct_texts() {
         let mut texts = Interner::default();
         for i in 0..TEXTS_MAX + 10 {
             texts.share(&i.to_string());

@@ -198,10 +198,10 @@ impl Labels {
     /// The value of `name`, if the set has it.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.place(name).map(|place| self.value(place))
+        self.index_of(name).map(|index| self.value(index))
     }
 
-    fn place(&self, name: &str) -> Option<usize> {
+    fn index_of(&self, name: &str) -> Option<usize> {
         let mut low = 0;
         let mut high = self.len();
         while low < high {
@@ -319,16 +319,16 @@ impl<'a> Column<'a> {
 
     /// Returns the label's value in `labels`, or `None` if the label is missing.
     pub fn get(&mut self, labels: &'a Labels) -> Option<&'a str> {
-        let place = match self.last {
-            Some((last, place)) if last.shares_names(labels) => place,
+        let index = match self.last {
+            Some((last, index)) if last.shares_names(labels) => index,
             _ => {
-                let place = labels.place(self.name);
-                self.last = Some((labels, place));
-                place
+                let index = labels.index_of(self.name);
+                self.last = Some((labels, index));
+                index
             }
         };
 
-        place.map(|place| labels.value(place))
+        index.map(|index| labels.value(index))
     }
 }
 
@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_repeated_name_the_last_value_stays() {
+    fn a_repeated_name_keeps_its_last_value() {
         assert_eq!(labels(&[("b", "1"), ("a", "2"), ("b", "3")]).iter().collect::<Vec<_>>(), [("a", "2"), ("b", "3")]);
     }
 
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn a_column_holds_what_each_set_has() {
+    fn a_column_returns_the_same_value_as_get_for_each_set() {
         let first = labels(&[("a", "1"), ("b", "2")]);
         let other = labels(&[("b", "3"), ("c", "4")]);
         let sets = [first.clone(), first, Labels::default(), other.clone(), labels(&[("c", "5")]), other];

@@ -4,7 +4,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Alert, Labels, Zones, bounds::Reach, firings};
+use super::{Alert, Labels, Zones, bounds::EffectiveBounds, firings};
 use crate::base::{
     clock::{self, Time},
     durations::{EXTENSION_MIN, NETWORK_DELAY, SHORT_LIFETIME},
@@ -38,7 +38,7 @@ pub enum Change {
 impl Change {
     /// Whether the change has to be written to disk.
     #[must_use]
-    pub fn is_stored(self) -> bool {
+    pub fn needs_disk_write(self) -> bool {
         self.is_news() && self != Change::Reworded
     }
 
@@ -73,7 +73,7 @@ impl Change {
 /// * Annotations, URL and `timeout` come from the copy with the later start, then the later update, then the greater
 ///   content.
 fn join(a: &Alert, b: &Alert) -> Alert {
-    match a.period.cmp(&b.period) {
+    match a.firing_number.cmp(&b.firing_number) {
         Ordering::Greater => return a.clone(),
         Ordering::Less => return b.clone(),
         Ordering::Equal => {}
@@ -88,14 +88,14 @@ fn join(a: &Alert, b: &Alert) -> Alert {
         ends_at: None,
         updated_at: text.updated_at,
         timeout: text.timeout,
-        period: a.period,
+        firing_number: a.firing_number,
         accepted_at: a.accepted_at.min(b.accepted_at),
         explicit: false,
         zones: text.zones,
         bounds: None,
     };
 
-    Reach::of(a).joined(Reach::of(b)).put_into(&mut merged);
+    EffectiveBounds::of(a).joined(EffectiveBounds::of(b)).put_into(&mut merged);
     merged
 }
 
@@ -105,25 +105,25 @@ fn join(a: &Alert, b: &Alert) -> Alert {
 #[must_use]
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
-    let (lower, higher) = if a.period < b.period { (a, b) } else { (b, a) };
+    let (lower, higher) = if a.firing_number < b.firing_number { (a, b) } else { (b, a) };
 
     if firings::follows(lower, higher) {
-        return Alert { period: higher.period.saturating_add(1), ..lower.clone() };
+        return Alert { firing_number: higher.firing_number.saturating_add(1), ..lower.clone() };
     }
     for (old, new) in [(a, b), (b, a)] {
         if firings::came_long_after(new, old) {
-            return Alert { period: old.period.saturating_add(1), ..new.clone() };
+            return Alert { firing_number: old.firing_number.saturating_add(1), ..new.clone() };
         }
     }
 
     if firings::continues(lower, higher) {
-        return join(higher, &Alert { period: higher.period, ..lower.clone() });
+        return join(higher, &Alert { firing_number: higher.firing_number, ..lower.clone() });
     }
 
-    let ended = Reach::of(lower).ended.filter(|(_, end)| firings::ends_higher(lower, *end, higher));
+    let ended = EffectiveBounds::of(lower).ended.filter(|(_, end)| firings::ends_higher(lower, *end, higher));
     if ended.is_some() {
-        let reach = Reach::of(&merged);
-        reach.joined(Reach { ended, ..reach }).put_into(&mut merged);
+        let bounds = EffectiveBounds::of(&merged);
+        bounds.joined(EffectiveBounds { ended, ..bounds }).put_into(&mut merged);
     }
 
     merged
@@ -139,7 +139,7 @@ pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> 
     if own.explicit && own.resolved_at(now) && theirs.ends_at.is_some_and(is_ahead) {
         None
     } else if own.is_from_the_future(now) && !theirs.is_from_the_future(now) {
-        Some(Alert { period: theirs.period.max(own.period.saturating_add(1)), ..theirs.clone() })
+        Some(Alert { firing_number: theirs.firing_number.max(own.firing_number.saturating_add(1)), ..theirs.clone() })
     } else {
         Some(merge(own, theirs))
     }
@@ -156,9 +156,9 @@ fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {
 pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     if old.resolved_at(now) && !new.resolved_at(now) {
         Change::Refired
-    } else if new.explicit && (!old.explicit || old.ends_at != new.ends_at || old.period != new.period) {
+    } else if new.explicit && (!old.explicit || old.ends_at != new.ends_at || old.firing_number != new.firing_number) {
         Change::Resolved
-    } else if old.starts_at != new.starts_at || old.period != new.period {
+    } else if old.starts_at != new.starts_at || old.firing_number != new.firing_number {
         Change::Changed
     } else {
         let has_other_text = old.generator_url != new.generator_url || old.annotations != new.annotations;
@@ -179,14 +179,14 @@ pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> b
     }
     let Some((old, new)) = old_end.zip(alert.ends_at) else { return false };
 
-    let life = new - now;
-    if life <= SHORT_LIFETIME {
+    let lifetime = new - now;
+    if lifetime <= SHORT_LIFETIME {
         // Prometheus posts again after a quarter to a half of the lifetime.
-        let came_near = (old - now).num_seconds() * 20 < life.num_seconds() * 9;
+        let came_near = (old - now).num_seconds() * 20 < lifetime.num_seconds() * 9;
         return came_near && new - old > EXTENSION_MIN;
     }
 
-    let step = 1 << (life.num_seconds() / 2).ilog2();
+    let step = 1 << (lifetime.num_seconds() / 2).ilog2();
     // The grid is offset by the alert's start, so that not all alerts are written at once.
     let cell = |end: Time| (end.timestamp() - alert.starts_at.timestamp()).div_euclid(step);
     cell(old) < cell(new)
@@ -202,10 +202,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::alert::{Interner, Meaning, Posted, accept};
+    use crate::alert::{Interner, PostEffect, Posted, accept};
 
     fn absorb(alert: &mut Alert, posted: &Posted<'_>, now: Time, texts: &mut Interner) -> Change {
-        Meaning::of(posted, alert, false, now).apply(posted, alert, now, texts)
+        PostEffect::of(posted, alert, false, now).apply(posted, alert, now, texts)
     }
 
     fn at(seconds: i64) -> Time {
@@ -244,7 +244,7 @@ mod tests {
     fn summary(posts: &[(i64, i64, i64, bool)]) -> (Change, i64, i64, u64, i64, bool) {
         let (alert, change) = after(posts);
         let end = alert.ends_at.map_or(i64::MAX, |end| end.timestamp());
-        (change, alert.starts_at.timestamp(), end, alert.period, alert.accepted_at.timestamp(), alert.explicit)
+        (change, alert.starts_at.timestamp(), end, alert.firing_number, alert.accepted_at.timestamp(), alert.explicit)
     }
 
     #[test]
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_shorter_life_is_taken_only_from_a_timeout() {
+    fn an_earlier_end_replaces_only_an_end_from_resolve_timeout() {
         assert_eq!(summary(&[(10, 5, 100, false), (20, 6, 90, false)]), (Change::Refreshed, 5, 100, 1, 10, false));
         assert_eq!(summary(&[(10, 5, 100, true), (20, 6, 90, false)]), (Change::Changed, 5, 90, 2, 10, false));
     }
@@ -282,29 +282,29 @@ mod tests {
     }
 
     #[test]
-    fn firing_after_an_explicit_end_begins_a_period() {
+    fn a_firing_post_after_an_explicit_end_raises_the_firing_number() {
         for start in [5, 8, 15, 40] {
             let posts = [(10, 5, 100, false), (20, 5, 15, false), (50, start, 150, false)];
-            let (change, shown_start, end, period, accepted, explicit) = summary(&posts);
-            assert_eq!((change, end, period, accepted, explicit), (Change::Refired, 150, 2, 50, false));
+            let (change, shown_start, end, firing_number, accepted, explicit) = summary(&posts);
+            assert_eq!((change, end, firing_number, accepted, explicit), (Change::Refired, 150, 2, 50, false));
             // The start that is shown follows Alertmanager's rule of overlap.
             assert_eq!(shown_start, if start == 8 { 5 } else { start });
         }
     }
 
     #[test]
-    fn a_post_after_an_expiry_begins_a_period_whatever_its_start() {
+    fn a_post_after_an_expiry_raises_the_firing_number_whatever_its_start() {
         for start in [5, 8, 19] {
-            let (change, _, end, period, accepted, _) = summary(&[(10, 5, 20, false), (30, start, 60, false)]);
-            assert_eq!((change, end, period, accepted), (Change::Refired, 60, 2, 30));
+            let (change, _, end, firing_number, accepted, _) = summary(&[(10, 5, 20, false), (30, start, 60, false)]);
+            assert_eq!((change, end, firing_number, accepted), (Change::Refired, 60, 2, 30));
         }
 
-        let (change, start, _, period, accepted, _) = summary(&[(10, 5, 20, false), (30, 25, 60, false)]);
-        assert_eq!((change, start, period, accepted), (Change::Refired, 25, 2, 30));
+        let (change, start, _, firing_number, accepted, _) = summary(&[(10, 5, 20, false), (30, 25, 60, false)]);
+        assert_eq!((change, start, firing_number, accepted), (Change::Refired, 25, 2, 30));
     }
 
     #[test]
-    fn an_explicit_end_wins_over_any_firing_copy_of_its_period() {
+    fn an_explicit_end_wins_over_any_firing_copy_with_the_same_number() {
         let (over, _) = after(&[(10, 5, 100, false), (20, 5, 15, false)]);
         let (firing, _) = after(&[(10, 5, 100, false), (40, 5, 900, false)]);
         let merged = join(&over, &firing);
@@ -323,7 +323,7 @@ mod tests {
         let fires = [(43, 43, 105, false)];
         let ended = received(&[fires[0], (118, 43, 107, false)]);
         let again = received(&[fires[0], (100, 43, 136, false), (118, 112, 154, false)]);
-        assert_eq!((again.starts_at, again.period), (at(43), 1), "the other node cannot know better");
+        assert_eq!((again.starts_at, again.firing_number), (at(43), 1), "the other node cannot know better");
 
         let merged = join(&ended, &again);
         assert_eq!(merged, join(&again, &ended));
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn the_other_of_two_replicas_is_ended_as_ever() {
+    fn a_resolution_by_one_replica_also_ends_the_firing_of_the_other() {
         let both = received(&[(43, 43, 150, false), (45, 45, 150, false)]);
         assert!(join(&both, &received(&[(43, 43, 150, false), (108, 43, 107, false)])).explicit);
     }
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn the_late_end_of_an_earlier_firing_changes_nothing_and_a_senders_own_word_always_does() {
+    fn a_late_end_of_an_earlier_firing_is_ignored_but_any_other_end_resolves() {
         let fires = (43, 43, 150, false);
         let again = (118, 112, 190, false);
         let late = (130, 43, 107, false);
@@ -381,13 +381,13 @@ mod tests {
     }
 
     #[test]
-    fn what_a_clock_that_was_ahead_called_ended_fires_with_the_next_post() {
+    fn an_alert_resolved_by_a_fast_clock_fires_with_the_next_post() {
         let posts = [(120, 1, 40, false), (10, 1, 50, false)];
         assert_eq!(summary(&posts), (Change::Refired, 1, 50, 2, 10, false));
     }
 
     #[test]
-    fn an_end_that_cut_nothing_short_is_a_firing_to_a_clock_that_is_right() {
+    fn a_post_that_a_fast_clock_took_for_an_end_fires_once_the_clock_is_right() {
         let mut alert = received(&[(10, 5, 30, false), (135, 5, 35, false)]);
         assert!(alert.explicit && !alert.resolved_at(at(20)));
         assert_eq!(absorb(&mut alert, &post(5, 40, false), at(20), &mut Interner::default()), Change::Refired);
@@ -401,13 +401,13 @@ mod tests {
     }
 
     #[test]
-    fn an_end_that_is_dated_back_ends_a_long_life() {
+    fn a_backdated_end_resolves_an_alert_with_a_long_lifetime() {
         let posts = [(10, 10, 90_000, false), (24, 24, 90_014, false), (24, 10, 23, false)];
         assert_eq!(summary(&posts).0, Change::Resolved);
     }
 
     #[test]
-    fn a_later_period_wins_whole() {
+    fn the_copy_with_the_higher_firing_number_wins_entirely() {
         let (over, _) = after(&[(10, 5, 100, false), (20, 5, 15, false)]);
         let (again, _) = after(&[(10, 5, 100, false), (20, 5, 15, false), (30, 25, 99, false)]);
         assert_eq!(join(&over, &again), again);
@@ -421,10 +421,10 @@ mod tests {
         let over = (20, 5, 15, false);
         let far = received(&[first, over, (30, 28, 99, false), (40, 28, 35, false), (161, 160, 212, false)]);
         let near = received(&[first, (170, 160, 170, false)]);
-        assert_eq!((far.period, near.period, near.explicit), (3, 1, true));
+        assert_eq!((far.firing_number, near.firing_number, near.explicit), (3, 1, true));
 
         let both = merge(&far, &near);
-        assert_eq!((both.period, both.explicit, both.ends_at), (3, true, Some(at(170))));
+        assert_eq!((both.firing_number, both.explicit, both.ends_at), (3, true, Some(at(170))));
         assert_eq!(merge(&near, &far), both);
         assert_eq!((merge(&both, &far), merge(&both, &near)), (both.clone(), both));
 
@@ -447,7 +447,7 @@ mod tests {
         let new = received(&[(61, 60, 200, false)]);
 
         let both = merge(&old, &new);
-        assert_eq!(both, Alert { period: 3, ..new.clone() });
+        assert_eq!(both, Alert { firing_number: 3, ..new.clone() });
         for (a, b) in [(&new, &old), (&both, &old), (&both, &new)] {
             assert_eq!(merge(a, b), both);
         }
@@ -456,7 +456,7 @@ mod tests {
     prop_compose! {
         fn any_alert()(
             note in 0u8..3, url in 0u8..3, starts in 0i64..5, ends in prop::option::of(0i64..6), updated in 0i64..4,
-            timeout: bool, period in 1u64..3, accepted in 0i64..4, explicit: bool,
+            timeout: bool, firing_number in 1u64..3, accepted in 0i64..4, explicit: bool,
             bounds in proptest::array::uniform3(prop::option::of(0i64..6)),
         ) -> Alert {
             let mut alert = Alert {
@@ -467,18 +467,18 @@ mod tests {
                 ends_at: ends.map(at),
                 updated_at: at(updated),
                 timeout,
-                period,
+                firing_number,
                 accepted_at: at(accepted),
                 explicit: explicit && ends.is_some(),
                 zones: Default::default(),
                 bounds: None,
             };
 
-            let plain = Reach::of(&alert);
+            let plain = EffectiveBounds::of(&alert);
             let newest_start = bounds[0].map_or(plain.newest_start, at);
             let ended = plain.ended.map(|(through, end)| (bounds[1].map_or(through, at).max(newest_start), end));
             let fires_until = if alert.explicit { bounds[2].map(at) } else { plain.fires_until };
-            Reach { newest_start, ended, fires_until }.put_into(&mut alert);
+            EffectiveBounds { newest_start, ended, fires_until }.put_into(&mut alert);
             alert
         }
     }
@@ -506,7 +506,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn merging_is_a_join(a in any_alert(), b in any_alert(), c in any_alert()) {
+        fn joining_any_alerts_is_idempotent_commutative_and_associative(a in any_alert(), b in any_alert(), c in any_alert()) {
             prop_assert_eq!(join(&a, &a), a.clone());
             prop_assert_eq!(join(&a, &b), join(&b, &a));
             prop_assert_eq!(join(&join(&a, &b), &c), join(&a, &join(&b, &c)));
@@ -514,7 +514,7 @@ mod tests {
         }
 
         #[test]
-        fn merging_what_nodes_heard_is_a_join(a in any_posts(), b in any_posts(), c in any_posts()) {
+        fn joining_alerts_built_from_posts_is_idempotent_commutative_and_associative(a in any_posts(), b in any_posts(), c in any_posts()) {
             let a = record_of(&a);
             let b = record_of(&b);
             let c = record_of(&c);
@@ -544,13 +544,13 @@ mod tests {
 
         /// Records of early releases have no bounds, and must merge as they did in those releases.
         #[test]
-        fn records_without_bounds_are_joined_as_ever(a in any_alert(), b in any_alert()) {
+        fn records_without_bounds_are_joined_as_in_early_releases(a in any_alert(), b in any_alert()) {
             let first = |alert: &Alert| alert.ends_at.map_or(alert.starts_at, |end| end.min(alert.starts_at));
             let plain = |alert: Alert| Alert { starts_at: first(&alert), bounds: None, ..alert };
             let a = plain(a);
             let b = plain(b);
 
-            prop_assume!(a.period == b.period);
+            prop_assume!(a.firing_number == b.firing_number);
             let began_after = |x: &Alert, end: Time| !x.explicit && x.starts_at >= end;
             let is_later = |x: &Alert, y: &Alert| y.explicit && y.ends_at.is_some_and(|end| began_after(x, end));
             prop_assume!(!is_later(&b, &a) && !is_later(&a, &b));

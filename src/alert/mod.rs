@@ -38,8 +38,8 @@ pub use heartbeat::has_heartbeat_name;
 pub use intern::Interner;
 pub use labels::{Column, Fingerprint, FingerprintMap, Labels, fingerprint_of, label_set, sort_pairs, value_in};
 pub use merge::{Change, change_between, merge, merge_from_peer};
-pub use phase::{Absence, Answered, Phase, Source};
-pub use post::{Meaning, accept};
+pub use phase::{Answered, Phase, PostGaps, Source};
+pub use post::{PostEffect, accept};
 pub use prefetch::{Lookahead, PREFETCH_BATCH, prefetch, prefetch_annotations, prefetch_labels};
 
 /// The state of one alert at one moment. Cheap to clone, because all text is shared.
@@ -57,7 +57,7 @@ pub struct Alert {
     pub timeout: bool,
     /// Counts the alert's firings, from 1. It rises when the alert fires again after an end, and when a post moves the
     /// end of a firing alert to an earlier time (docs/developing/notifying.md).
-    pub period: u64,
+    pub firing_number: u64,
     /// When the first node accepted this firing. A merge keeps the earlier time. A new group's `group_wait` counts from
     /// here.
     pub accepted_at: Time,
@@ -170,8 +170,8 @@ impl Posted<'_> {
     /// The `alertname` label, or the empty string.
     #[must_use]
     pub fn name(&self) -> &str {
-        let place = self.labels.binary_search_by(|(name, _)| name.as_ref().cmp("alertname"));
-        place.ok().and_then(|i| self.labels.get(i)).map_or("", |(_, value)| value)
+        let index = self.labels.binary_search_by(|(name, _)| name.as_ref().cmp("alertname"));
+        index.ok().and_then(|i| self.labels.get(i)).map_or("", |(_, value)| value)
     }
 }
 

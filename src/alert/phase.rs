@@ -35,7 +35,7 @@ pub enum Phase {
     Unconfirmed,
     /// The alert's end has passed, but the node was down or paused. Prometheus gets a grace period to post the alert
     /// again.
-    Awaited,
+    InGrace,
     /// The alert has expired, but this node may have missed a post. The "resolved" notification is held back.
     Held,
     /// The alert's end has passed without another post.
@@ -70,7 +70,7 @@ pub enum Answered {
 
 /// The circumstances that decide which posts of alerts this node may have missed, at one moment.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Absence {
+pub struct PostGaps {
     /// When the process started, or `None` once [`HOLD`] has passed since. Prometheus may have restarted at the same
     /// time, and not have posted again yet.
     pub started_at: Option<Time>,
@@ -90,22 +90,24 @@ impl Phase {
     /// Returns the phase of `alert` at `now`. `grace_until` is the end of the alert's grace period, if it got one.
     #[must_use]
     #[inline]
-    pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, absence: &Absence, now: Time) -> Self {
+    pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, post_gaps: &PostGaps, now: Time) -> Self {
         let is_in_grace = || grace_lasts(grace_until, now);
-        let is_believed = || alert.outlasts_restart() && !is_in_grace();
+        let is_trusted = || alert.outlasts_restart() && !is_in_grace();
         let has_passed = |end: &Time| *end <= now || (alert.explicit && !clock::is_after(*end, now, CLOCK_ERROR));
 
         match alert.ends_at.filter(has_passed) {
-            None if source == Source::Disk && (absence.may_be_copy || !is_believed()) => Phase::Unconfirmed,
+            None if source == Source::Disk && (post_gaps.may_be_copy || !is_trusted()) => Phase::Unconfirmed,
             None => Phase::Firing,
-            Some(_) if source == Source::Disk && absence.may_be_copy => Phase::Held,
+            Some(_) if source == Source::Disk && post_gaps.may_be_copy => Phase::Held,
             // Example: this clock is two hours ahead of the peer's, and the end was 1 h 56 min ago. For the peer the
             // alert still fires.
-            Some(end) if (absence.clock_lead / 2..absence.clock_lead).contains(&(now - end)) => Phase::Held,
-            Some(_) if is_in_grace() && (!alert.explicit || source == Source::Disk) => Phase::Awaited,
+            Some(end) if (post_gaps.clock_lead / 2..post_gaps.clock_lead).contains(&(now - end)) => Phase::Held,
+            Some(_) if is_in_grace() && (!alert.explicit || source == Source::Disk) => Phase::InGrace,
             Some(_) if alert.explicit => Phase::Ended,
-            Some(_) if source == Source::Disk && absence.started_at.is_some() => Phase::Held,
-            Some(end) if now - end < delta(HOLD) && absence.hides_posts_of(alert, source, end) => Phase::Held,
+            Some(_) if source == Source::Disk && post_gaps.started_at.is_some() => Phase::Held,
+            Some(end) if now - end < delta(HOLD) && post_gaps.peer_may_have_later_post(alert, source, end) => {
+                Phase::Held
+            }
             Some(_) => Phase::Expired,
         }
     }
@@ -113,7 +115,7 @@ impl Phase {
     /// Returns the phase of `alert`, assuming that this node has missed no post. It is never [`Phase::Held`].
     #[must_use]
     pub fn without_hold(alert: &Alert, source: Source, grace_until: Option<Time>, now: Time) -> Self {
-        Phase::of(alert, source, grace_until, &Absence::default(), now)
+        Phase::of(alert, source, grace_until, &PostGaps::default(), now)
     }
 
     /// Returns the phase that applies when the notification log has an explicit resolution of this firing. `None` if
@@ -143,11 +145,11 @@ pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
     until.is_some_and(|until| now < until && until - now <= CLOCK_WRONG)
 }
 
-impl Absence {
+impl PostGaps {
     /// Whether a cluster member that did not answer may have a later post of `alert`, which expired at `end`. A node
     /// that got all posts directly would have got that post too, unless it is cut off from both Prometheus and most
     /// peers.
-    fn hides_posts_of(&self, alert: &Alert, source: Source, end: Time) -> bool {
+    fn peer_may_have_later_post(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;
         let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
 

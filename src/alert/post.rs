@@ -16,7 +16,7 @@ use crate::base::{
 
 /// What a post does to an alert that is already in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Meaning {
+pub enum PostEffect {
     /// The alert keeps firing.
     Refresh,
     /// The alert keeps firing, but its end moves to an earlier time. The firing number rises, because otherwise the
@@ -34,7 +34,7 @@ pub enum Meaning {
 
 /// Builds the alert for a post that is new to this node.
 #[must_use]
-pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner) -> Alert {
+pub fn accept(posted: &Posted<'_>, firing_number: u64, now: Time, texts: &mut Interner) -> Alert {
     let mut alert = Alert {
         labels: texts.labels(&posted.labels),
         annotations: texts.labels(&posted.annotations),
@@ -43,18 +43,18 @@ pub fn accept(posted: &Posted<'_>, period: u64, now: Time, texts: &mut Interner)
         ends_at: Some(posted.ends_at),
         updated_at: now,
         timeout: posted.timeout,
-        period,
+        firing_number,
         accepted_at: now,
         explicit: posted.ends_at <= now,
         zones: posted.zones,
         bounds: None,
     };
 
-    posted.reach(now).put_into(&mut alert);
+    posted.initial_bounds(now).put_into(&mut alert);
     alert
 }
 
-impl Meaning {
+impl PostEffect {
     /// Returns the effect on `alert` of a post that arrives at `now`. `was_away` says that this node has just been down
     /// or paused.
     #[must_use]
@@ -63,19 +63,19 @@ impl Meaning {
         let says_end = is_resolution(posted, alert, now);
 
         if alert.explicit && posted.ends_at == end && !says_end {
-            Meaning::Outdated
+            PostEffect::Outdated
         } else if alert.is_from_the_future(now) {
-            Meaning::Replaces
+            PostEffect::Replaces
         } else if says_end {
-            if ends_an_earlier_firing(posted, alert, now) { Meaning::Outdated } else { Meaning::Ends }
+            if ends_an_earlier_firing(posted, alert, now) { PostEffect::Outdated } else { PostEffect::Ends }
         } else if alert.explicit {
-            Meaning::NewFiring
+            PostEffect::NewFiring
         } else if end <= now {
-            if has_fired_all_along(posted, alert, was_away) { Meaning::Continues } else { Meaning::NewFiring }
+            if has_fired_all_along(posted, alert, was_away) { PostEffect::Continues } else { PostEffect::NewFiring }
         } else if shortens(posted, alert, was_away) {
-            Meaning::Shortens
+            PostEffect::Shortens
         } else {
-            Meaning::Refresh
+            PostEffect::Refresh
         }
     }
 
@@ -83,25 +83,25 @@ impl Meaning {
     pub fn apply(self, posted: &Posted<'_>, alert: &mut Alert, now: Time, texts: &mut Interner) -> Change {
         let old_end = alert.ends_at;
         let was_explicit = alert.explicit;
-        let is_joined = self == Meaning::Continues || overlaps(posted, alert);
+        let is_joined = self == PostEffect::Continues || overlaps(posted, alert);
         let start = if is_joined { alert.starts_at.min(posted.starts_at) } else { posted.starts_at };
         let later_end = old_end.map_or(posted.ends_at, |end| end.max(posted.ends_at));
 
-        let reach = match self {
-            Meaning::Outdated => return Change::Refreshed,
-            Meaning::Replaces => {
-                *alert = accept(posted, alert.period.saturating_add(1), now, texts);
+        let bounds = match self {
+            PostEffect::Outdated => return Change::Refreshed,
+            PostEffect::Replaces => {
+                *alert = accept(posted, alert.firing_number.saturating_add(1), now, texts);
                 return if alert.explicit { Change::Resolved } else { Change::Refired };
             }
-            Meaning::Refresh | Meaning::Continues => posted.reach_of_firing(alert, later_end),
-            Meaning::Ends if alert.resolved_at(now) => posted.reach_of_end(alert, later_end, now),
-            Meaning::Ends => posted.reach_of_end(alert, posted.ends_at, now),
-            Meaning::Shortens | Meaning::NewFiring => {
-                alert.period = alert.period.saturating_add(1);
-                posted.reach(now)
+            PostEffect::Refresh | PostEffect::Continues => posted.bounds_after_firing(alert, later_end),
+            PostEffect::Ends if alert.resolved_at(now) => posted.bounds_after_end(alert, later_end, now),
+            PostEffect::Ends => posted.bounds_after_end(alert, posted.ends_at, now),
+            PostEffect::Shortens | PostEffect::NewFiring => {
+                alert.firing_number = alert.firing_number.saturating_add(1);
+                posted.initial_bounds(now)
             }
         };
-        if self == Meaning::NewFiring {
+        if self == PostEffect::NewFiring {
             alert.accepted_at = now;
         }
 
@@ -114,12 +114,12 @@ impl Meaning {
         alert.starts_at = start;
         alert.updated_at = now;
         alert.timeout = posted.timeout;
-        reach.put_into(alert);
+        bounds.put_into(alert);
 
         match self {
-            Meaning::Continues | Meaning::NewFiring => Change::Refired,
-            Meaning::Ends if !was_explicit || alert.ends_at != old_end => Change::Resolved,
-            _ if has_other_start || self == Meaning::Shortens => Change::Changed,
+            PostEffect::Continues | PostEffect::NewFiring => Change::Refired,
+            PostEffect::Ends if !was_explicit || alert.ends_at != old_end => Change::Resolved,
+            _ if has_other_start || self == PostEffect::Shortens => Change::Changed,
             _ => Change::of_refresh(alert, has_other_text, is_extension(old_end, alert, now), now),
         }
     }

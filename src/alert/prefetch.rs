@@ -55,8 +55,8 @@ pub fn prefetch_labels<'a>(entries: impl Iterator<Item = &'a Entry>) {
 /// Prefetches the annotations. The entries should have been prefetched.
 pub fn prefetch_annotations<'a>(entries: impl Iterator<Item = &'a Entry>) {
     // Locking is a memory barrier, so all locks are taken before the reads. Contended entries are skipped.
-    let held: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock()).collect();
-    black_box(held.iter().fold(0, |sum, alert| sum ^ alert.annotations.touch()));
+    let locked: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock()).collect();
+    black_box(locked.iter().fold(0, |sum, alert| sum ^ alert.annotations.touch()));
 }
 
 #[cfg(test)]

@@ -225,10 +225,10 @@ impl Field {
     }
 
     fn value(self, text: &str) -> Result<i64, TimeIntervalError> {
-        let place = |names: &[&str]| names.iter().position(|name| *name == text).and_then(|i| i64::try_from(i).ok());
+        let index_in = |names: &[&str]| names.iter().position(|name| *name == text).and_then(|i| i64::try_from(i).ok());
         match self {
-            Field::Weekdays => place(&WEEKDAYS).ok_or_else(|| TimeIntervalError::Weekday(text.to_owned())),
-            Field::Months => match place(&MONTHS) {
+            Field::Weekdays => index_in(&WEEKDAYS).ok_or_else(|| TimeIntervalError::Weekday(text.to_owned())),
+            Field::Months => match index_in(&MONTHS) {
                 Some(index) => Ok(index + 1),
                 None => integer(text).map_err(|_| TimeIntervalError::Month(text.to_owned())),
             },

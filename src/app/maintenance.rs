@@ -276,7 +276,7 @@ impl Janitor {
         let bytes_max = memory.past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
-            self.nflog.shed(bytes_max, &|alert| alive.contains(&alert));
+            self.nflog.evict(bytes_max, &|alert| alive.contains(&alert));
         }
 
         if !gone.is_empty() {

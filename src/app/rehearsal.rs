@@ -162,7 +162,7 @@ pub fn inhibitor<'l>(config: &Config, firing: impl IntoIterator<Item = &'l Label
             ends_at: Some(now + STRIDE),
             updated_at: now,
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: now,
             explicit: false,
             zones: Zones::default(),

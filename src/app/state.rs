@@ -7,9 +7,9 @@ use crate::{
     base::storage::Store,
     state::{
         alert_store::{Alerts, AlertsConfig},
-        nflog::{Nflog, NflogConfig, Writer},
+        nflog::{Nflog, NflogConfig, NodeHash},
         outbox::Outbox,
-        replication::{AlertKeeper, ConfigHashes, Replica},
+        replication::{AlertPersister, ConfigHashes, Replica},
         silence::{Dependencies, Silences, SilencesConfig},
     },
 };
@@ -18,7 +18,7 @@ pub struct State {
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
-    pub keeper: AlertKeeper,
+    pub keeper: AlertPersister,
     /// The hashes of the running configuration, by which peers see whether theirs is the same.
     pub config_hash: Arc<ConfigHashes>,
 }
@@ -47,7 +47,7 @@ impl State {
         )?;
 
         let nflog = Nflog::open(
-            NflogConfig { retention: options.retention, writer: Writer::named(node) },
+            NflogConfig { retention: options.retention, node_hash: NodeHash::named(node) },
             store.clone(),
             outbox.clone(),
             clock.clone(),
@@ -62,7 +62,7 @@ impl State {
             },
             clock,
         ));
-        let keeper = AlertKeeper::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
+        let keeper = AlertPersister::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
 
         if let Some(written_at) = nflog.replaced_snapshots() {
             let gone = silences.follow_snapshot(written_at);
@@ -84,7 +84,7 @@ impl State {
             silences: Arc::clone(&self.silences),
             nflog: Arc::clone(&self.nflog),
             alerts: Arc::clone(&self.alerts),
-            keeper: self.keeper.clone(),
+            persister: self.keeper.clone(),
             config_hash: Arc::clone(&self.config_hash),
         }
     }

@@ -65,14 +65,14 @@ mod tests {
     }
 
     #[test]
-    fn the_way_of_writing_is_no_difference() {
+    fn formatting_does_not_change_the_hash() {
         for text in ["{a: [x, x, 1], b: null}", "# note\nb:\n\n'a':\n  - &it \"x\" # note\n  - *it\n  - '1'\n"] {
             assert_eq!(of(text), 0xca2f_5a37_3e8a_41b1, "{text}");
         }
     }
 
     #[test]
-    fn values_and_the_order_of_lists_count() {
+    fn different_values_or_list_orders_change_the_hash() {
         for (one, other) in [("[a, b]", "[b, a]"), ("a: b", "b: a"), ("a: b", "[a, b]"), ("a: null", "a: 'null'")] {
             assert_ne!(of(one), of(other), "{one}");
         }
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_count_and_the_environment_does_not() {
+    fn secrets_change_the_content_hash_and_the_environment_does_not() {
         let load = |host: &str, environment: Environment| {
             let text = "route: {receiver: r}\nreceivers: [{name: r, webhook_configs: [{url: 'http://HOST/$(POD)'}]}]";
             let options = LoadOptions { environment: Some(environment), ..LoadOptions::default() };

@@ -6,10 +6,10 @@ use super::Config;
 /// be.
 pub fn ending_services(config: &Config) -> Vec<(String, &'static str)> {
     let mut found = Vec::new();
-    for (place, receiver) in config.receivers.iter().enumerate() {
+    for (index, receiver) in config.receivers.iter().enumerate() {
         for integration in &receiver.integrations {
             if let Some(advice) = integration.settings.deprecation() {
-                found.push((format!("receivers[{place}].{}_configs[{}]", integration.kind, integration.index), advice));
+                found.push((format!("receivers[{index}].{}_configs[{}]", integration.kind, integration.index), advice));
             }
         }
     }

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn its_integrations_follow_those_of_the_main_file_and_are_masked() {
+    fn extra_integrations_follow_those_of_the_main_file_and_are_masked() {
         let extra = "\u{feff}global: {smtp_auth_oauth2: {client_id: id, client_secret: hidden, token_url: 'http://t/'}}\r\n\
                      receivers:\r\n- name: r\r\n  webhook_configs: [{url: 'http://y/hidden'}]\r\n  email_configs: [{to: $(TO)}]\r\n- name: other\r\n";
         let loaded = load(extra).unwrap();

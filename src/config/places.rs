@@ -33,11 +33,12 @@ pub type Choice = fn(&str, &str) -> bool;
 pub const ALL: Choice = |_, _| true;
 
 pub(super) fn of_tree(tree: &Tree, is_chosen: Choice) -> Vec<Place> {
-    let mut walk = Walk { tree, is_chosen, path: String::new(), open_aliases: 0, aliased_places: 0, found: Vec::new() };
+    let mut collector =
+        PlaceCollector { tree, is_chosen, path: String::new(), open_aliases: 0, aliased_places: 0, found: Vec::new() };
     if let Some(root) = tree.root() {
-        walk.below(root, 0);
+        collector.below(root, 0);
     }
-    walk.found
+    collector.found
 }
 
 /// Maps the path of each of `places` to its line. If a path occurs twice, the first line counts.
@@ -56,7 +57,7 @@ pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
     }
 }
 
-struct Walk<'t> {
+struct PlaceCollector<'t> {
     tree: &'t Tree,
     is_chosen: Choice,
     path: String,
@@ -65,7 +66,7 @@ struct Walk<'t> {
     found: Vec<Place>,
 }
 
-impl Walk<'_> {
+impl PlaceCollector<'_> {
     fn is_exhausted(&self) -> bool {
         self.open_aliases > 0 && self.aliased_places >= ALIASED_PLACES_MAX
     }
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn an_alias_within_itself_ends() {
+    fn a_recursive_alias_stops_at_the_depth_limit() {
         assert!(places("a: &a\n  b: *a\n").len() < 2 * DEPTH_MAX);
     }
 

@@ -145,7 +145,7 @@ fn only_the_first_document_counts() {
 }
 
 #[test]
-fn files_of_an_http_config_start_at_the_folder_and_others_do_not() {
+fn only_paths_in_an_http_config_are_resolved_against_the_folder() {
     let webhook: WebhookConfig = first_integration(
         "webhook_configs: [{url_file: u, http_config: {authorization: {credentials_file: c}, tls_config: {ca_file: ca}}}]",
     );
@@ -238,7 +238,7 @@ fn a_rendered_text_is_read_as_yaml() {
 }
 
 #[test]
-fn depth_has_a_limit_and_the_stack_does_not_matter() {
+fn deep_nesting_loads_or_is_refused_without_a_stack_overflow() {
     let nested = |levels: usize| {
         let open = "{routes: [".repeat(levels);
         let close = "]}".repeat(levels);

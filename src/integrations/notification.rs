@@ -323,7 +323,7 @@ impl Notification {
 
         let mut key = format!("{origin}\n{}\n{}\n{} {since}", self.receiver, self.group_key, self.log_count);
         for (fingerprint, alert) in self.fingerprinted() {
-            key += &format!("\n{fingerprint} {} {}", alert.period, alert.resolved_at(self.now));
+            key += &format!("\n{fingerprint} {} {}", alert.firing_number, alert.resolved_at(self.now));
         }
         key_hash(&key)
     }

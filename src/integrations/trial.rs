@@ -37,7 +37,7 @@ impl Trial<'_> {
             ends_at: self.is_resolved.then_some(now),
             updated_at: now,
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: now,
             explicit: self.is_resolved,
             zones: Default::default(),

@@ -14,7 +14,7 @@ use crate::{
     pipeline::dispatch::Dispatcher,
     state::{
         alert_store::{Alerts, Usage},
-        replication::AlertKeeper,
+        replication::AlertPersister,
         silence::Silences,
     },
 };
@@ -32,7 +32,7 @@ pub enum Origin {
 #[derive(Clone)]
 pub struct Intake {
     pub alerts: Arc<Alerts>,
-    pub persister: AlertKeeper,
+    pub persister: AlertPersister,
     pub silences: Arc<Silences>,
     pub dispatcher: Dispatcher,
     pub metrics: Arc<Metrics>,

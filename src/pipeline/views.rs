@@ -13,7 +13,7 @@ use crate::{
         parts::DispatcherParts,
         routing::plan::{IntegrationInfo, RouteInfo},
     },
-    state::nflog::{AlertHash, LogEntry, LogKey, Nflog, Writer},
+    state::nflog::{AlertHash, LogEntry, LogKey, Nflog, NodeHash},
     template::{Data, DataSource},
 };
 
@@ -45,7 +45,7 @@ pub struct IntegrationStatus {
     pub kind: &'static str,
     pub index: usize,
     /// When the last notification was accepted, and which node sent it.
-    pub last_notified: Option<(Time, Writer)>,
+    pub last_notified: Option<(Time, NodeHash)>,
     /// Whether the receiver may believe that some alert of the group still fires.
     pub is_open: bool,
     pub delivery: Option<DeliveryStatus>,
@@ -292,18 +292,18 @@ impl Inspector {
             delivery: self.deliveries.status(&key),
             order: order.nodes,
             holder: order.holder,
-            fired: record.and_then(|record| record.fired).map(|request| request.done),
-            resolved: record.and_then(|record| record.resolved).map(|request| request.done),
+            fired: record.and_then(|record| record.fired).map(|request| request.answered_at),
+            resolved: record.and_then(|record| record.resolved).map(|request| request.answered_at),
         }
     }
 }
 
 /// Returns the hash of the name of the node that sent the last notification in `entry`.
-pub(crate) fn last_sending_node(entry: &LogEntry) -> Writer {
+pub(crate) fn last_sending_node(entry: &LogEntry) -> NodeHash {
     let sends = entry.histories().flat_map(|(_, record)| {
-        let fired = record.fired.as_ref().map(|request| (request.done, request.writer));
-        let resolved = record.resolved.as_ref().map(|request| (request.done, request.writer));
+        let fired = record.fired.as_ref().map(|request| (request.answered_at, request.node_hash));
+        let resolved = record.resolved.as_ref().map(|request| (request.answered_at, request.node_hash));
         [fired, resolved]
     });
-    sends.flatten().max_by_key(|(answered_at, _)| *answered_at).map_or(Writer::UNKNOWN, |(_, node_hash)| node_hash)
+    sends.flatten().max_by_key(|(answered_at, _)| *answered_at).map_or(NodeHash::UNKNOWN, |(_, node_hash)| node_hash)
 }

@@ -24,7 +24,7 @@ fn alert(labels: &[(&str, &str)], annotations: &[(&str, &str)], ends_at: Option<
         ends_at: ends_at.map(time),
         updated_at: time("2024-05-06T07:08:09Z"),
         timeout: false,
-        period: 1,
+        firing_number: 1,
         accepted_at: time("2024-05-06T07:08:09Z"),
         explicit: false,
         zones: Default::default(),

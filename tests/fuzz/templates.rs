@@ -569,7 +569,7 @@ pub fn notification() -> Notification {
         ends_at: ends_at.map(time),
         updated_at: time("2024-05-06T07:08:10Z"),
         timeout: false,
-        period: 1,
+        firing_number: 1,
         accepted_at: time("2024-05-06T07:08:10Z"),
         explicit: true,
         zones: Default::default(),

@@ -11,7 +11,7 @@ mod utf8;
 use std::{cmp::Ordering, fmt, sync::Arc};
 
 pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_with_notice, valid_label_name};
-pub use slip::Slip;
+pub use slip::MatcherTypo;
 
 use super::Labels;
 pub use crate::go::re2::Allowance;
@@ -129,24 +129,24 @@ impl Matcher {
 
     /// Creates a matcher, and charges its regular expression to `budget`. Unlike [`Matcher::new`] followed by
     /// [`Matcher::count`], it rejects an expression that is too long without parsing it.
-    pub fn within(allowance: &mut Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
+    pub fn within(budget: &mut Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
         if op.is_regex() {
-            allowance.take_text(value)?;
+            budget.take_text(value)?;
         }
 
         let matcher = Matcher::new(op, name, value)?;
         if let Some(pattern) = &matcher.pattern {
-            allowance.take_program(pattern)?;
+            budget.take_program(pattern)?;
         }
         Ok(matcher)
     }
 
     /// Charges the matcher's regular expression to `budget`, the size limit of a silence or filter. Fails if that is
     /// exceeded.
-    pub fn count(&self, allowance: &mut Allowance) -> Result<(), MatcherError> {
+    pub fn count(&self, budget: &mut Allowance) -> Result<(), MatcherError> {
         if let Some(pattern) = &self.pattern {
-            allowance.take_text(&self.value)?;
-            allowance.take_program(pattern)?;
+            budget.take_text(&self.value)?;
+            budget.take_program(pattern)?;
         }
         Ok(())
     }

@@ -108,7 +108,7 @@ fn choose(mode: ParseMode, input: &str, utf8: Grammar, classic: Grammar) -> Resu
 
 fn classic_only(input: &str, error: MatcherError, matchers: &[Matcher]) -> Notice {
     let text = |matchers: &[Matcher]| matchers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-    let mended = |matcher: &Matcher| matcher.slip().map_or_else(|| matcher.clone(), |(_, meant)| meant);
+    let mended = |matcher: &Matcher| matcher.typo().map_or_else(|| matcher.clone(), |(_, meant)| meant);
     let meant: Vec<Matcher> = matchers.iter().map(mended).collect();
 
     let input = input.to_owned();

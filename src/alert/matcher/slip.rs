@@ -4,7 +4,7 @@ use super::{MatchOp, Matcher, Matchers};
 
 /// A kind of typo that leaves a matcher valid, but changes what it matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Slip {
+pub enum MatcherTypo {
     /// As in `a==b`: the rest of a mistyped operator has become part of the value.
     Operator,
     /// As in `a='b'`: the quotes have become part of the value.
@@ -21,37 +21,37 @@ impl Matcher {
     /// Returns the first probable typo in this matcher, and the matcher with all typos corrected. `None` if there is no
     /// typo.
     #[must_use]
-    pub fn slip(&self) -> Option<(Slip, Matcher)> {
+    pub fn typo(&self) -> Option<(MatcherTypo, Matcher)> {
         let mut is_regex = self.op.is_regex();
         let mut value = if is_regex { without_anchors(&self.value) } else { &self.value };
-        let mut slip = None;
+        let mut typo = None;
 
         if !is_regex && let Some(rest) = after_operator(value) {
             is_regex = value.strip_suffix(rest)?.contains('~');
             value = rest;
-            slip = Some(Slip::Operator);
+            typo = Some(MatcherTypo::Operator);
         }
         while let Some(inner) = within_quotes(value) {
             value = inner;
-            slip.get_or_insert(Slip::Quotes);
+            typo.get_or_insert(MatcherTypo::Quotes);
         }
 
         let is_pattern = if is_regex { ends_like_a_glob(value) } else { looks_like_a_pattern(value) };
         let op = MatchOp::from_flags(is_regex || is_pattern, self.op.is_equal());
         if !is_pattern {
-            return Some((slip?, Matcher::new(op, self.name(), value).ok()?));
+            return Some((typo?, Matcher::new(op, self.name(), value).ok()?));
         }
 
-        let slip = slip.unwrap_or(if is_regex { Slip::Star } else { Slip::PatternAsText });
-        if slip == Slip::Star {
-            return Some((slip, Matcher::new(op, self.name(), with_any_ending(value)).ok()?));
+        let typo = typo.unwrap_or(if is_regex { MatcherTypo::Star } else { MatcherTypo::PatternAsText });
+        if typo == MatcherTypo::Star {
+            return Some((typo, Matcher::new(op, self.name(), with_any_ending(value)).ok()?));
         }
 
         let has_only_words = value.chars().all(|c| is_in_glob(c) || matches!(c, '|' | ' '));
         let prepare: fn(&str) -> String = if has_only_words && !is_regex { escape_inner_dots } else { str::to_owned };
         let meant = Matcher::new(op, self.name(), expression(value, prepare))
             .or_else(|_| Matcher::new(op, self.name(), expression(value, escape_all_but_wildcards)));
-        Some((slip, meant.ok()?))
+        Some((typo, meant.ok()?))
     }
 
     /// Returns an equivalent regex matcher in which [`Matcher::typo`] finds nothing, for a user who meant what they
@@ -63,7 +63,7 @@ impl Matcher {
         let grouped = format!("({expression})");
 
         let mut spellings = [expression, grouped].into_iter().filter_map(|it| Matcher::new(op, self.name(), it).ok());
-        spellings.find(|matcher| matcher.slip().is_none())
+        spellings.find(|matcher| matcher.typo().is_none())
     }
 
     /// Returns the matcher without the anchors that loading the configuration adds to a `match_re` expression.

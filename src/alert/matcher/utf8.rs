@@ -170,10 +170,10 @@ impl<'a> Parser<'a> {
 
     /// Returns the error message for a `!` that is not followed by `=` or `~`.
     fn half_operator(&self) -> String {
-        let place = format!("{}:{}", self.at, self.at + 1);
+        let span = format!("{}:{}", self.at, self.at + 1);
         match self.rest.len() {
-            1 => format!("{place}: unexpected end of input, expected one of '=~'"),
-            _ => format!("{place}: !: expected one of '=~'"),
+            1 => format!("{span}: unexpected end of input, expected one of '=~'"),
+            _ => format!("{span}: !: expected one of '=~'"),
         }
     }
 

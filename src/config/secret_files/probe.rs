@@ -18,7 +18,7 @@ use crate::net::{
 };
 
 /// How long reading one file may take before the file counts as hanging.
-const PATIENCE: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum number of threads that may be blocked on hanging files.
 const HANGING_MAX: usize = 16;
 
@@ -70,7 +70,7 @@ struct Hanging(Mutex<Vec<(PathBuf, JoinHandle<()>)>>);
 
 /// Tries to read `targets`, and returns the unusable ones, each with its problem.
 pub(super) fn faults(targets: &[Target]) -> HashMap<Target, Fault> {
-    HANGING.faults(targets, PATIENCE, try_to_read)
+    HANGING.faults(targets, READ_TIMEOUT, try_to_read)
 }
 
 /// Whether a thread of an earlier check is still blocked on the file at `path`.
@@ -95,7 +95,7 @@ impl Hanging {
     fn faults(
         &self,
         targets: &[Target],
-        patience: Duration,
+        timeout: Duration,
         read: impl Fn(&Target) -> Result<(), Fault> + Send + 'static,
     ) -> HashMap<Target, Fault> {
         let (hanging, open): (Vec<_>, Vec<_>) = targets.iter().cloned().partition(|target| self.has(&target.path));
@@ -104,7 +104,7 @@ impl Hanging {
 
         if let Some((reader, results)) = self.start(open.clone(), read) {
             for target in left.by_ref() {
-                let Ok(result) = results.recv_timeout(patience) else {
+                let Ok(result) = results.recv_timeout(timeout) else {
                     self.0.lock().push((target.path.clone(), reader));
                     faults.insert(target, Fault::Hangs);
                     break;
@@ -187,7 +187,7 @@ mod tests {
         let targets = ["hangs", "good", "empty"].map(|name| Target { path: name.into(), content: Content::Text });
         let mount = Arc::new(Mutex::new(()));
         let hanging = Hanging::default();
-        let check = |patience| {
+        let check = |timeout| {
             let mount = Arc::clone(&mount);
             let read = move |target: &Target| {
                 if target.path.ends_with("hangs") {
@@ -195,7 +195,7 @@ mod tests {
                 }
                 if target.path.ends_with("empty") { Err(Fault::Empty) } else { Ok(()) }
             };
-            let mut faults = hanging.faults(&targets, patience, read);
+            let mut faults = hanging.faults(&targets, timeout, read);
             targets.each_ref().map(|target| faults.remove(target))
         };
         let ample = Duration::from_secs(60);

@@ -42,7 +42,7 @@ fn alert(ends_at: Option<&str>) -> Alert {
         ends_at: ends_at.map(time),
         updated_at: time("2026-11-24T13:07:55.725248373Z"),
         timeout: false,
-        period: 1,
+        firing_number: 1,
         accepted_at: time("2026-11-24T13:07:55.725248373Z"),
         explicit: false,
         zones: Default::default(),

@@ -260,7 +260,7 @@ mod tests {
             ends_at: ends_at.map(at),
             updated_at: at("2024-05-06T07:08:09Z"),
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: at("2024-05-06T07:08:09Z"),
             explicit: false,
             zones: Default::default(),

@@ -187,7 +187,7 @@ mod tests {
             ends_at,
             updated_at: time("2024-05-06T07:08:09Z"),
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: time("2024-05-06T07:08:09Z"),
             explicit: false,
             zones: Default::default(),

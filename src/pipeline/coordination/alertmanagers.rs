@@ -19,7 +19,7 @@ use crate::{
         peer::claims::{KeyId, Name, Roster},
     },
     state::{
-        nflog::{LogKey, Nflog, Writer},
+        nflog::{LogKey, Nflog, NodeHash},
         outbox::Kind,
     },
 };
@@ -153,7 +153,7 @@ impl Alertmanagers {
             return false;
         };
 
-        let is_last = entry.has_notification_by(Writer::UNKNOWN, entry.due_at);
+        let is_last = entry.has_notification_by(NodeHash::UNKNOWN, entry.due_at);
         if is_last && groups.len() < THEIR_GROUPS_MAX {
             groups.insert(id);
         }

@@ -27,7 +27,7 @@ use crate::{
         claims::{Claim, Claims, KeyId, Name, Reply, Roster},
     },
     state::{
-        nflog::{LogKey, Nflog, Writer},
+        nflog::{LogKey, Nflog, NodeHash},
         replication::Replica,
     },
 };
@@ -189,7 +189,7 @@ impl ClaimDriver {
             let began = self.pauses.earliest_sent(began);
             // Allow for the error of both clocks, and for the time that the claim took to arrive.
             let began = now - delta(monotonic.saturating_duration_since(began)) - NETWORK_DELAY;
-            entry.has_notification_by(Writer::named(holder), began)
+            entry.has_notification_by(NodeHash::named(holder), began)
         });
     }
 

@@ -67,7 +67,7 @@ fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
         }
 
         if is_stale || end <= margin {
-            ending.push((entry.fingerprint().0, alert.period, end.timestamp_millis()));
+            ending.push((entry.fingerprint().0, alert.firing_number, end.timestamp_millis()));
         }
     }
 

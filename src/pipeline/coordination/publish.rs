@@ -57,7 +57,7 @@ struct AlertSignature {
 impl AlertSignature {
     fn of(alert: &Alert) -> Self {
         AlertSignature {
-            firing_number: alert.period,
+            firing_number: alert.firing_number,
             explicit: alert.explicit,
             ended_at: if alert.explicit { alert.ends_at.map(|end| end.timestamp_micros()) } else { None },
             text: AlertHash::of(&alert.annotations).0,

@@ -89,8 +89,8 @@ impl cluster::State for Records {
     fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
         let Some(kind) = kind(number) else { return Merge::Unreadable };
         match self.apply(kind, record) {
-            Some(Merged::Known) => Merge::Known,
-            Some(Merged::Foreign) => {
+            Some(Merged::Unchanged) => Merge::Known,
+            Some(Merged::ConfigMismatch) => {
                 self.mismatched.note(from);
                 Merge::Known
             }
@@ -160,14 +160,14 @@ impl Records {
 
     /// Merges the record of an ended alert that a peer's group still has.
     pub fn apply_undelivered_end(&self, record: &[u8]) {
-        if let Ok(merged) = self.replica.merge_owed_end(record, self.clock.now()) {
+        if let Ok(merged) = self.replica.merge_undelivered_end(record, self.clock.now()) {
             self.on_merged(&merged);
         }
     }
 
     fn on_merged(&self, merged: &Merged) {
         match merged {
-            Merged::Known | Merged::Silence | Merged::Foreign => {}
+            Merged::Unchanged | Merged::Silence | Merged::ConfigMismatch => {}
             Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change, record) => {
                 self.publisher.on_received(entry.fingerprint(), record);
@@ -242,5 +242,9 @@ impl Records {
 
 pub(super) fn summary_of(entry: &Entry, now: Time) -> AlertSummary {
     let alert = entry.lock();
-    AlertSummary { alert: entry.fingerprint(), firing_number: alert.period, state: SummaryStatus::of(&alert, now) }
+    AlertSummary {
+        alert: entry.fingerprint(),
+        firing_number: alert.firing_number,
+        state: SummaryStatus::of(&alert, now),
+    }
 }

@@ -13,7 +13,7 @@ use super::{
     permit::{self, Permit},
 };
 use crate::{
-    alert::{Absence, Answered},
+    alert::{Answered, PostGaps},
     base::{
         clock::{Clock, Time, delta},
         durations::{ATTEMPT_LIMIT, CLAIM_OVERDUE, MUTE_CHECK, QUESTION_LIMIT, SAME_FLUSH, TIMEOUT_MARGIN},
@@ -357,7 +357,7 @@ impl WaitStage {
     /// recreated it and it has not been flushed yet.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let target = &attempt.target;
-        let post_gaps = Absence { answered, ..self.alerts.absence() };
+        let post_gaps = PostGaps { answered, ..self.alerts.post_gaps() };
         let peer_attempts = self.peer_attempts(&target.key);
 
         let state = &mut *target.group.lock();

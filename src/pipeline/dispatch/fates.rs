@@ -173,5 +173,5 @@ impl UndeliveredLookup<'_> {
 }
 
 fn last_fired(log: &LogEntry, alert: AlertHash) -> Option<Time> {
-    Some(log.history(alert)?.fired?.done)
+    Some(log.history(alert)?.fired?.answered_at)
 }

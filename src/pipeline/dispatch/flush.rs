@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use crate::{
-    alert::Absence,
+    alert::PostGaps,
     base::clock::Clock,
     pipeline::{
         delivery::{attempt::Attempt, pending::PendingTracker},
@@ -63,7 +63,7 @@ impl Flusher {
     /// Flushes `group`, unless the timer that was set for `at` is stale. Returns the attempts that the caller has to
     /// run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
-        let post_gaps = self.alerts.absence();
+        let post_gaps = self.alerts.post_gaps();
         let state = &mut *group.lock();
         if state.removed || state.timer_at != at {
             return Vec::new();
@@ -145,7 +145,7 @@ impl Flusher {
         state: &mut GroupState,
         found: &Evaluation,
         integration_entries: &[IntegrationEntry],
-        post_gaps: &Absence,
+        post_gaps: &PostGaps,
     ) {
         let now = found.now;
         let has_ends = found.snapshots.iter().any(|snapshot| snapshot.phase.is_over());

@@ -170,7 +170,7 @@ impl GroupState {
             // A copy that may be outdated is reported as expired, because peers answer that with their own copy.
             // Example: this copy ended at 50, and the log has "firing" from 70. A peer may have a later firing with the
             // same firing number.
-            let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.sent);
+            let fired = || logged?.history(member.hash)?.fired.map(|fired| fired.requested_at);
             // Example: this copy fires because of a post at 40, and the log has an end at 50. A peer has the resolved
             // copy.
             let missed_end =
@@ -183,7 +183,7 @@ impl GroupState {
             };
 
             let state = if is_doubtful { SummaryStatus::Expired } else { SummaryStatus::of(&alert, now) };
-            AlertSummary { alert: member.entry.fingerprint(), firing_number: alert.period, state }
+            AlertSummary { alert: member.entry.fingerprint(), firing_number: alert.firing_number, state }
         };
 
         self.members.iter().map(summary).collect()

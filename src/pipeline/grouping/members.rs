@@ -4,7 +4,9 @@
 use std::{mem, sync::Arc};
 
 use crate::{
-    alert::{Absence, Column, Entry, Fingerprint, FingerprintMap, Lookahead, Phase, Source, prefetch, prefetch_labels},
+    alert::{
+        Column, Entry, Fingerprint, FingerprintMap, Lookahead, Phase, PostGaps, Source, prefetch, prefetch_labels,
+    },
     base::clock::Time,
     pipeline::notify::{
         due::{AlertSnapshot, Muting},
@@ -76,7 +78,7 @@ impl Member {
 
     /// Returns the alert's state at `now`, before inhibitions, silences and time intervals are applied.
     #[inline]
-    pub fn snapshot(&self, post_gaps: &Absence, now: Time) -> AlertSnapshot {
+    pub fn snapshot(&self, post_gaps: &PostGaps, now: Time) -> AlertSnapshot {
         let alert = self.entry.lock();
         let phase = Phase::of(&alert, self.entry.source(), self.entry.grace_until(), post_gaps, now);
         AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
@@ -94,7 +96,7 @@ impl Member {
     /// group needs an extra flush at that time.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
-        let changes = phase == Phase::Awaited || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
+        let changes = phase == Phase::InGrace || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 
@@ -167,7 +169,7 @@ impl Member {
         // mistaken for the old one.
         let is_seen = self.role == Role::Idle && self.has_seen_end(snapshot);
         self.role = match (snapshot.phase, self.role) {
-            (Phase::Awaited | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
+            (Phase::InGrace | Phase::Held, _) | (Phase::Expired | Phase::Ended, Role::Idle) => Role::Idle,
             (Phase::Expired | Phase::Ended, _) => Role::Over,
             (Phase::Firing | Phase::Unconfirmed, _) => Role::Active,
         };
@@ -338,7 +340,7 @@ mod tests {
             ends_at: None,
             updated_at: now,
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: now,
             explicit: false,
             zones: Default::default(),

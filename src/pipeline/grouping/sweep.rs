@@ -10,7 +10,7 @@ use super::{
     observer::Observer,
 };
 use crate::{
-    alert::{Absence, own::is_drill_alert},
+    alert::{PostGaps, own::is_drill_alert},
     base::{
         clock::{Clock, Time, delta},
         durations::{DRILL_END_DUE_MAX, END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
@@ -44,7 +44,7 @@ impl GroupSweeper {
 
     /// Sweeps `group` after a delivery has ended, unless another integration still has a notification pending.
     pub fn delivered(&self, group: &Arc<Group>) {
-        let post_gaps = self.alerts.absence();
+        let post_gaps = self.alerts.post_gaps();
         let state = &mut *group.lock();
         if !state.removed && state.pending.is_empty() && state.members.iter().any(Member::may_leave) {
             self.sweep(group, state, &post_gaps, self.clock.now());
@@ -56,7 +56,7 @@ impl GroupSweeper {
     ///
     /// An alert whose "resolved" is muted or postponed stays for up to [`END_DUE_MAX`]. It is marked as idle, so that
     /// the group's next alert waits only for `group_wait`.
-    pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, post_gaps: &Absence, now: Time) {
+    pub fn sweep(&self, group: &Arc<Group>, state: &mut GroupState, post_gaps: &PostGaps, now: Time) {
         let route = state.route.clone();
         let is_all_delivered = state.pending.is_empty();
         let integration_entry = |integration: &Arc<IntegrationInfo>| {

@@ -40,7 +40,7 @@ fn alert(text: &str, ends: i64) -> Arc<Entry> {
         ends_at: Some(at(ends)),
         updated_at: at(0),
         timeout: false,
-        period: 1,
+        firing_number: 1,
         accepted_at: at(0),
         explicit: false,
         zones: Default::default(),

@@ -144,7 +144,7 @@ impl<'a> Dedup<'a> {
     #[must_use]
     #[inline]
     pub fn dedup_status(&self, snapshot: &AlertSnapshot) -> (DedupStatus, AlertSnapshot) {
-        use Phase::{Awaited, Ended, Expired, Firing, Held, Unconfirmed};
+        use Phase::{Ended, Expired, Firing, Held, InGrace, Unconfirmed};
 
         let history = self.history(snapshot.hash);
         let missed_end = history.and_then(|history| snapshot.with_missed_end(history, self.now));
@@ -158,7 +158,8 @@ impl<'a> Dedup<'a> {
             self.undelivered.filter(|undelivered| !undelivered.got_error() || snapshot.muting != Muting::Interval);
         let is_undelivered = || undelivered.is_some_and(|undelivered| undelivered.has(snapshot.hash, self.entry));
 
-        let was_closed_after = |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.done > at);
+        let was_closed_after =
+            |at: Time| history.and_then(|history| history.resolved).is_some_and(|end| end.answered_at > at);
         // Example: a script gives all its firings the same dates. "Resolved" was sent at 60, and the next firing comes
         // at 70 and ends at 95. By the dates, the receiver has this firing's resolution. But no "resolved" was sent
         // after the firing came, so it stays undelivered.
@@ -173,7 +174,7 @@ impl<'a> Dedup<'a> {
             (Muting::None | Muting::Interval, ..) if is_undelivered() && !is_closed() => DedupStatus::NewFiring,
             (Muting::UntilResolved, Expired | Ended, NotifiedAs::Firing | NotifiedAs::MaybeFiring) => DedupStatus::End,
             (Muting::Suppressed | Muting::Interval | Muting::UntilResolved, ..)
-            | (_, Awaited | Held | Expired | Ended, NotifiedAs::Over) => DedupStatus::LeftOut,
+            | (_, InGrace | Held | Expired | Ended, NotifiedAs::Over) => DedupStatus::LeftOut,
 
             (Muting::None, Firing, NotifiedAs::Firing) => DedupStatus::Firing,
             (Muting::None, Firing, _) => DedupStatus::NewFiring,
@@ -187,8 +188,8 @@ impl<'a> Dedup<'a> {
             (Muting::Acknowledged(since), Firing, _) if was_closed_after(since) => DedupStatus::NewFiring,
 
             (_, Unconfirmed, NotifiedAs::Firing) => DedupStatus::QuietFiring,
-            (_, Awaited, NotifiedAs::Firing) => DedupStatus::InGrace,
-            (_, Firing | Unconfirmed | Awaited | Held, _) => DedupStatus::LeftOut,
+            (_, InGrace, NotifiedAs::Firing) => DedupStatus::InGrace,
+            (_, Firing | Unconfirmed | InGrace | Held, _) => DedupStatus::LeftOut,
         };
         (dedup_status, snapshot)
     }
@@ -238,7 +239,7 @@ impl<'a> Dedup<'a> {
     /// incident open, and the group's later alerts would page nobody.
     fn would_close_through_silence(&self, snapshots: &[AlertSnapshot]) -> bool {
         let dedup_statuses = || snapshots.iter().map(|snapshot| self.dedup_status(snapshot));
-        let may_fire = |snapshot: &AlertSnapshot| !snapshot.phase.is_over() || snapshot.phase == Phase::Awaited;
+        let may_fire = |snapshot: &AlertSnapshot| !snapshot.phase.is_over() || snapshot.phase == Phase::InGrace;
         let is_open = |snapshot: &AlertSnapshot| {
             may_fire(snapshot) && matches!(self.notified_as(snapshot), NotifiedAs::Firing | NotifiedAs::MaybeFiring)
         };
@@ -308,12 +309,12 @@ impl<'a> Dedup<'a> {
         let own = snapshots
             .iter()
             .filter_map(|snapshot| self.history(snapshot.hash)?.fired)
-            .max_by_key(|fired| fired.sent)?;
+            .max_by_key(|fired| fired.requested_at)?;
 
         let is_foreign = |alert: AlertHash, history: &History| {
             let LastStatus::Fired(fired) = history.last_status() else { return false };
-            let has_ended_since = history.known.is_some_and(|end| end.ends_at >= fired.sent);
-            fired.writer != own.writer && !members.contains(&alert) && !has_ended_since
+            let has_ended_since = history.latest_end.is_some_and(|end| end.ends_at >= fired.requested_at);
+            fired.node_hash != own.node_hash && !members.contains(&alert) && !has_ended_since
         };
 
         let histories = self.entry?.histories().filter(|(alert, history)| !is_foreign(*alert, history));
@@ -362,7 +363,7 @@ impl<'a> Dedup<'a> {
             snapshots.iter().enumerate().any(|(index, snapshot)| {
                 snapshot.muting == Muting::None
                     && snapshot.phase == Phase::Firing
-                    && matches!(entry.status(snapshot.hash), LastStatus::Fired(status) if lifted(index, status.sent))
+                    && matches!(entry.status(snapshot.hash), LastStatus::Fired(status) if lifted(index, status.requested_at))
             })
         };
 
@@ -401,7 +402,7 @@ fn plus(at: Time, interval: Duration) -> Time {
 pub fn says_firing(entry: &LogEntry) -> bool {
     let requested_at = last_requested_at(entry);
     entry.histories().any(|(_, history)| match history.last_status() {
-        LastStatus::Fired(fired) => Some(fired.done) >= requested_at && !entry.may_be_closed(),
+        LastStatus::Fired(fired) => Some(fired.answered_at) >= requested_at && !entry.may_be_closed(),
         LastStatus::Unsure => true,
         LastStatus::Resolved(_) | LastStatus::None => false,
     })

@@ -11,7 +11,7 @@ use crate::{
         clock::{self, Time},
         durations::{CLOCK_ERROR, NETWORK_DELAY},
     },
-    state::nflog::{AlertHash, End, Fired, History, LastStatus, Resolved, Writer},
+    state::nflog::{AlertHash, End, Fired, History, LastStatus, NodeHash, Resolved},
 };
 
 /// How the inhibit, time and silence stages mute an alert.
@@ -80,7 +80,7 @@ impl AlertSnapshot {
             hash,
             phase,
             muting: Muting::None,
-            firing_number: alert.period,
+            firing_number: alert.firing_number,
             accepted_at: alert.accepted_at,
             updated_at: alert.updated_at,
             newest_start: if starts_ahead { alert.accepted_at } else { start },
@@ -104,7 +104,7 @@ impl AlertSnapshot {
     pub fn end(&self) -> End {
         let explicit = self.phase == Phase::Ended;
         let ends_at = self.ends_at.max(self.newest_start);
-        End { alert: self.hash, period: self.firing_number, explicit, ends_at }
+        End { alert: self.hash, firing_number: self.firing_number, explicit, ends_at }
     }
 
     fn began_after(&self, end: Time) -> bool {
@@ -120,14 +120,16 @@ impl AlertSnapshot {
     #[inline]
     pub fn with_missed_end(&self, history: &History, now: Time) -> Option<AlertSnapshot> {
         // An Alertmanager's entry does not say why or when an alert ended, only when the resolution was notified.
-        let notified = history.resolved.as_ref().filter(|end| match end.writer {
-            Writer::UNKNOWN => {
-                self.updated_at <= end.sent
-                    && history.fired.is_some_and(|fired| (self.newest_start..end.sent).contains(&fired.sent))
+        let notified = history.resolved.as_ref().filter(|end| match end.node_hash {
+            NodeHash::UNKNOWN => {
+                self.updated_at <= end.requested_at
+                    && history
+                        .fired
+                        .is_some_and(|fired| (self.newest_start..end.requested_at).contains(&fired.requested_at))
             }
             _ => end.explicit && !matches!(history.last_status(), LastStatus::Fired(_)),
         });
-        let noted = history.known.filter(|end| end.explicit);
+        let noted = history.latest_end.filter(|end| end.explicit);
         let end = noted.map(|end| end.ends_at).max(notified.map(|end| end.ends_at))?;
 
         let fires_again = self.began_after(end) || clock::is_after(self.updated_at, end, NETWORK_DELAY);
@@ -148,10 +150,10 @@ impl AlertSnapshot {
             LastStatus::Fired(fired) if self.phase.is_over() && self.is_older_than(fired) => NotifiedAs::Over,
             LastStatus::Fired(fired) => {
                 let is_another = self.is_another_firing(history, fired);
-                if is_in_last(fired.done) && !is_another { NotifiedAs::Firing } else { NotifiedAs::MaybeFiring }
+                if is_in_last(fired.answered_at) && !is_another { NotifiedAs::Firing } else { NotifiedAs::MaybeFiring }
             }
             LastStatus::Resolved(end) if self.is_ended_by(end) => NotifiedAs::Over,
-            LastStatus::Resolved(end) if is_in_last(end.done) => NotifiedAs::EarlierEnd,
+            LastStatus::Resolved(end) if is_in_last(end.answered_at) => NotifiedAs::EarlierEnd,
             LastStatus::Resolved(_) => NotifiedAs::Nothing,
         }
     }
@@ -160,7 +162,7 @@ impl AlertSnapshot {
     #[inline]
     fn is_another_firing(&self, history: &History, fired: &Fired) -> bool {
         // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
-        let is_between = |end: Time| fired.sent < end && self.began_after(end);
+        let is_between = |end: Time| fired.requested_at < end && self.began_after(end);
 
         // If the alert had fired again at 60.1, the message of that flush would have listed it as firing, so it counts
         // as the same firing. That still holds when the second server of a Prometheus pair gives it a start at 120.
@@ -168,7 +170,7 @@ impl AlertSnapshot {
         let overtook = |at: Time| !self.began_after(at + CLOCK_ERROR) || (self.accepted_at - at).abs() <= CLOCK_ERROR;
 
         self.seen_over.is_some_and(|at| is_between(at) && !overtook(at))
-            || history.known.is_some_and(|end| is_between(end.ends_at))
+            || history.latest_end.is_some_and(|end| is_between(end.ends_at))
     }
 
     fn is_ended_by(&self, end: &Resolved) -> bool {
@@ -177,11 +179,11 @@ impl AlertSnapshot {
 
     /// Whether this ended firing is older than the one that another node notified in `fired`.
     fn is_older_than(&self, fired: &Fired) -> bool {
-        if fired.writer == Writer::UNKNOWN {
-            return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.sent);
+        if fired.node_hash == NodeHash::UNKNOWN {
+            return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.requested_at);
         }
 
-        let end = Dated { period: self.firing_number, at: self.accepted_at.max(self.ends_at) };
-        firings::precedes_notified(end, Dated { period: fired.period, at: fired.done })
+        let end = Dated { firing_number: self.firing_number, at: self.accepted_at.max(self.ends_at) };
+        firings::precedes_notified(end, Dated { firing_number: fired.firing_number, at: fired.answered_at })
     }
 }

@@ -56,7 +56,7 @@ enum RetryState {
 }
 
 fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
-    entry.and_then(|entry| entry.history(alert)?.fired?.done.timestamp_nanos_opt()).unwrap_or(i64::MIN)
+    entry.and_then(|entry| entry.history(alert)?.fired?.answered_at.timestamp_nanos_opt()).unwrap_or(i64::MIN)
 }
 
 impl Firing {

@@ -104,7 +104,7 @@ impl Sweeper {
             }
 
             // Called for its side effect: after a pause, it starts the alerts' grace periods.
-            let _ = intake.alerts.absence();
+            let _ = intake.alerts.post_gaps();
             let now = clock.now();
             self.watch_expected(now);
             intake.silences.renew(now, || self.firing(now));

@@ -32,7 +32,7 @@ use crate::{
     },
     state::{
         alert_store::Alerts,
-        nflog::{AlertHash, LastStatus, LogEntry, LogKey, Nflog, Writer},
+        nflog::{AlertHash, LastStatus, LogEntry, LogKey, Nflog, NodeHash},
         silence::Silences,
     },
 };
@@ -226,9 +226,11 @@ impl DecisionWriter {
         let sent_as = |hash, _| {
             let history = entry.history(hash)?;
             let is_last = |answered_at: Time| entry.notified_at - answered_at < ONE_NOTIFICATION;
-            if history.fired.is_some_and(|fired| is_last(fired.done)) {
+            if history.fired.is_some_and(|fired| is_last(fired.answered_at)) {
                 Some(Status::Firing)
-            } else if integration.send_resolved && history.resolved.is_some_and(|resolved| is_last(resolved.done)) {
+            } else if integration.send_resolved
+                && history.resolved.is_some_and(|resolved| is_last(resolved.answered_at))
+            {
                 Some(Status::Resolved)
             } else {
                 None
@@ -347,7 +349,7 @@ impl DecisionWriter {
 
         decision.alerts.reserve_exact(state.members.len().min(ALERTS_MAX));
         let members = in_listed_order(state, causes, sent_as);
-        let post_gaps = self.alerts.absence();
+        let post_gaps = self.alerts.post_gaps();
         for member in members {
             let entry = &member.entry;
             let is_resolved = member.snapshot(&post_gaps, now).phase.is_resolved();
@@ -399,12 +401,12 @@ impl DecisionWriter {
         let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_TOLERANCE)?;
 
         let node_hash = last_sending_node(entry);
-        let own = self.decisions.node().map(Writer::named);
+        let own = self.decisions.node().map(NodeHash::named);
         if own == Some(node_hash) {
             return None;
         }
 
-        let name = self.peer.members().known.into_iter().find(|name| Writer::named(name) == node_hash);
+        let name = self.peer.members().known.into_iter().find(|name| NodeHash::named(name) == node_hash);
         Some(name.unwrap_or_else(|| "another node".into()))
     }
 }

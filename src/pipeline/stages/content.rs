@@ -320,10 +320,10 @@ impl Content {
     ) -> Delivered {
         let Content { prior_entry, due, firing, ends: resolved, .. } = self;
         Delivered {
-            seen: prior_entry,
+            prior_entry,
             due,
-            sent: requested_at,
-            done: answered_at,
+            requested_at,
+            answered_at,
             firing,
             resolved,
             receiver_data,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    alert::{Absence, Fingerprint},
+    alert::{Fingerprint, PostGaps},
     base::clock::Time,
     pipeline::{
         grouping::group::GroupState,
@@ -30,7 +30,7 @@ pub(crate) struct Evaluation {
 
 /// Runs the inhibit, time and silence stages over the group's alerts at `now`. As in Alertmanager, time intervals are
 /// evaluated at the time of the last flush. An interval that has begun since mutes only the alerts that arrived since.
-pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, post_gaps: &Absence, now: Time) -> Evaluation {
+pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, post_gaps: &PostGaps, now: Time) -> Evaluation {
     state.members.sort();
     let route = &state.route;
     let members = &state.members;

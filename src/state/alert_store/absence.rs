@@ -4,7 +4,7 @@ use chrono::TimeDelta;
 use tokio::time::Instant;
 
 use crate::{
-    alert::{Absence, Alert, Answered},
+    alert::{Alert, Answered, PostGaps},
     base::{
         clock::{Clock, Time},
         durations::{GRACE_MAX, GRACE_MIN, HOLD},
@@ -22,13 +22,13 @@ pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
         return from + GRACE_MIN.min((end - from) / 2);
     }
 
-    let life = if alert.explicit { alert.fires_until().unwrap_or(end) - end } else { end - alert.updated_at };
-    from + (life / 2).clamp(GRACE_MIN, GRACE_MAX)
+    let lifetime = if alert.explicit { alert.fires_until().unwrap_or(end) - end } else { end - alert.updated_at };
+    from + (lifetime / 2).clamp(GRACE_MIN, GRACE_MAX)
 }
 
 /// Tracks when posts reached this node, and what else decides whether it may have missed some.
 #[derive(Debug)]
-pub(super) struct Hearing {
+pub(super) struct PostTracker {
     started_at: Time,
     holds_until: Instant,
     last_post: Option<Time>,
@@ -38,9 +38,9 @@ pub(super) struct Hearing {
     pub may_be_copy: bool,
 }
 
-impl Hearing {
+impl PostTracker {
     pub fn new(clock: &Clock) -> Self {
-        Hearing {
+        PostTracker {
             started_at: clock.now(),
             holds_until: clock.monotonic() + HOLD,
             last_post: None,
@@ -62,9 +62,9 @@ impl Hearing {
         }
     }
 
-    pub fn absence(&self, clock: &Clock) -> Absence {
+    pub fn post_gaps(&self, clock: &Clock) -> PostGaps {
         let now = clock.monotonic();
-        Absence {
+        PostGaps {
             started_at: (now < self.holds_until).then_some(self.started_at),
             last_post: self.last_post,
             is_balanced: self.balanced_at.is_some_and(|at| now < at + 2 * HOLD),

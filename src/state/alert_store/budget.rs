@@ -28,29 +28,29 @@ pub(super) fn weight(alert: &Alert) -> usize {
 
 /// What the memory budget needs to know about an alert that is about to be added to the store.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Newcomer {
+pub(super) struct IncomingAlert {
     pub name: NameId,
     bytes: usize,
     fires: bool,
     is_serious: bool,
 }
 
-impl Newcomer {
+impl IncomingAlert {
     pub fn posted(posted: &Posted<'_>, fires: bool) -> Self {
         let texts = posted.labels.iter().chain(&posted.annotations).map(|(name, value)| name.len() + value.len() + 2);
         let bytes = ALERT_BYTES + texts.sum::<usize>() + posted.generator_url.len();
         let severity = posted.labels.iter().find(|(name, _)| name == "severity").map(|(_, value)| &**value);
 
-        Newcomer::of(posted.name(), bytes, fires, severity)
+        IncomingAlert::of(posted.name(), bytes, fires, severity)
     }
 
     pub fn record(alert: &Alert, fires: bool) -> Self {
-        Newcomer::of(alert.name(), weight(alert), fires, alert.labels.get("severity"))
+        IncomingAlert::of(alert.name(), weight(alert), fires, alert.labels.get("severity"))
     }
 
     fn of(name: &str, bytes: usize, fires: bool, severity: Option<&str>) -> Self {
         let is_serious = name == UNDELIVERED_ALERT || severity.is_some_and(|value| Level::of(value).is_serious());
-        Newcomer { name: NameId::new(0, name), bytes, fires, is_serious }
+        IncomingAlert { name: NameId::new(0, name), bytes, fires, is_serious }
     }
 }
 
@@ -113,7 +113,7 @@ struct NameUsage {
 }
 
 impl NameUsage {
-    fn may_give_way(&self) -> bool {
+    fn is_evictable(&self) -> bool {
         self.alerts.len() > 1 || self.bytes > SINGLE_BYTES_MAX
     }
 }
@@ -155,16 +155,16 @@ impl Budget {
         self.limit.saturating_add(self.limit / 8)
     }
 
-    pub fn has_room(&self, new: Newcomer) -> bool {
+    pub fn has_room(&self, new: IncomingAlert) -> bool {
         self.used().saturating_add(new.bytes) <= self.limit
     }
 
     /// Whether other alerts may be evicted for `new`. It has to be firing, and take at most a quarter of the budget.
-    pub fn may_displace(&self, new: Newcomer) -> bool {
+    pub fn may_displace(&self, new: IncomingAlert) -> bool {
         new.fires && new.bytes <= self.limit / 4
     }
 
-    pub fn admission(&self, new: Newcomer) -> Admission {
+    pub fn admission(&self, new: IncomingAlert) -> Admission {
         if self.has_room(new) {
             return Admission::Admit;
         }
@@ -187,7 +187,7 @@ impl Budget {
     /// The largest destination (set of receivers) loses an alert to a destination that is less than half its size. The
     /// margin keeps two from evicting each other in turn. Otherwise the same rule applies to the names within the
     /// destination of `new`.
-    fn victim_for(&self, new: Newcomer, own: Option<&NameUsage>) -> Option<Fingerprint> {
+    fn victim_for(&self, new: IncomingAlert, own: Option<&NameUsage>) -> Option<Fingerprint> {
         let home = self.destinations.get(&new.name.destination);
         let home_bytes = home.map_or(0, |home| home.bytes);
         if let Some(largest) = self.largest()
@@ -197,9 +197,9 @@ impl Budget {
             return self.newest_of(name);
         }
 
-        let &(may_give_way, bytes, name) = home?.names.last()?;
-        let gives_way = may_give_way && own.is_none_or(|own| bytes >= 2 * (own.bytes + new.bytes));
-        if gives_way { self.newest_of(name) } else { None }
+        let &(is_evictable, bytes, name) = home?.names.last()?;
+        let should_evict = is_evictable && own.is_none_or(|own| bytes >= 2 * (own.bytes + new.bytes));
+        if should_evict { self.newest_of(name) } else { None }
     }
 
     /// Returns the next alert to evict if the usage exceeds the limit and its reserve, and `None` otherwise. That
@@ -216,8 +216,8 @@ impl Budget {
     /// Returns an alert of the name that uses the most memory in the largest destination (set of receivers). `None` if
     /// each name there has only one small alert.
     pub fn of_largest(&self) -> Option<Fingerprint> {
-        let &(may_give_way, _, name) = self.largest()?.names.last()?;
-        if may_give_way { self.newest_of(name) } else { None }
+        let &(is_evictable, _, name) = self.largest()?.names.last()?;
+        if is_evictable { self.newest_of(name) } else { None }
     }
 
     fn largest(&self) -> Option<&Destination> {
@@ -260,8 +260,8 @@ impl Budget {
 
         self.change(name, |name| {
             name.bytes = name.bytes.saturating_sub(bytes);
-            if let Some(place) = name.alerts.iter().rposition(|other| *other == alert) {
-                name.alerts.remove(place);
+            if let Some(index) = name.alerts.iter().rposition(|other| *other == alert) {
+                name.alerts.remove(index);
             }
         });
     }
@@ -280,7 +280,7 @@ impl Budget {
         let name = self.names.entry(id).or_default();
         let destination = self.destinations.entry(id.destination).or_default();
 
-        destination.names.remove(&(name.may_give_way(), name.bytes, id));
+        destination.names.remove(&(name.is_evictable(), name.bytes, id));
         destination.bytes -= name.bytes;
         self.used -= name.bytes;
 
@@ -292,6 +292,6 @@ impl Budget {
 
         self.used += name.bytes;
         destination.bytes += name.bytes;
-        destination.names.insert((name.may_give_way(), name.bytes, id));
+        destination.names.insert((name.is_evictable(), name.bytes, id));
     }
 }

@@ -26,11 +26,11 @@ use std::{
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use self::{
-    absence::{Hearing, grace_until},
+    absence::{PostTracker, grace_until},
     table::Table,
 };
 use crate::{
-    alert::{Absence, Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, Posted, Source},
+    alert::{Alert, Change, Entry, Fingerprint, Lookahead, PREFETCH_BATCH, PostGaps, Posted, Source},
     base::{
         clock::{Clock, Time},
         durations::END_KEPT_MAX,
@@ -102,7 +102,7 @@ pub struct Alerts {
     inner: RwLock<Table>,
     clock: Clock,
     pauses: Pauses,
-    hearing: Mutex<Hearing>,
+    post_tracker: Mutex<PostTracker>,
     /// A copy of the memory budget's limit in bytes, which can be read without taking the store's lock.
     memory_max: AtomicUsize,
 }
@@ -114,7 +114,7 @@ impl Alerts {
             inner: RwLock::new(Table::new(config)),
             clock: clock.clone(),
             pauses: Pauses::new(clock),
-            hearing: Mutex::new(Hearing::new(clock)),
+            post_tracker: Mutex::new(PostTracker::new(clock)),
             memory_max: config.memory_max.into(),
         }
     }
@@ -127,14 +127,14 @@ impl Alerts {
 
     /// Records that a request with alerts has reached this node just now.
     pub fn note_post(&self) {
-        self.hearing.lock().note_post(&self.clock);
+        self.post_tracker.lock().note_post(&self.clock);
     }
 
     /// Applies the alerts of one request.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         // This starts the grace periods after a pause of the process. That has to happen before the posts that end
         // them.
-        let _ = self.absence();
+        let _ = self.post_gaps();
 
         let mut outcome = PutOutcome::default();
         let mut inner = self.write();
@@ -147,7 +147,7 @@ impl Alerts {
         drop(inner);
 
         if let Some(at) = outcome.missed_post {
-            self.hearing.lock().note_missed(at, &self.clock);
+            self.post_tracker.lock().note_missed(at, &self.clock);
         }
         outcome
     }
@@ -160,7 +160,7 @@ impl Alerts {
     }
 
     /// Like [`Alerts::insert`], for an alert that the peer knows only from disk and so cannot confirm.
-    pub fn insert_stored(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
+    pub fn insert_only_on_disk(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Disk, now)
     }
 
@@ -249,25 +249,25 @@ impl Alerts {
     /// Notes that this node may run on a copy of another node's data directory ([`PostGaps::may_be_copy`]). The next
     /// post clears that.
     pub fn set_may_be_copy(&self) {
-        self.hearing.lock().may_be_copy = true;
+        self.post_tracker.lock().may_be_copy = true;
     }
 
     /// Records how far this node's clock is ahead of a peer's ([`PostGaps::clock_lead`]).
     pub fn set_clock_lead(&self, lead: chrono::TimeDelta) {
-        self.hearing.lock().clock_lead = lead;
+        self.post_tracker.lock().clock_lead = lead;
     }
 
     /// Returns what is known about the posts that this node may have missed. After a long pause of the process, it
     /// first gives a grace period to the alerts that expired meanwhile or soon will.
     #[must_use]
-    pub fn absence(&self) -> Absence {
+    pub fn post_gaps(&self) -> PostGaps {
         // The lock keeps another caller from finding the pause already taken, but the grace periods not yet set.
-        let hearing = self.hearing.lock();
+        let post_tracker = self.post_tracker.lock();
         if let Some(since) = self.pauses.take_missed_posts() {
             self.give_grace_after_pause(since);
         }
 
-        hearing.absence(&self.clock)
+        post_tracker.post_gaps(&self.clock)
     }
 
     fn give_grace_after_pause(&self, since: Time) {

@@ -19,26 +19,26 @@ type Entries = FingerprintMap<Arc<Entry>>;
 /// The alerts that were resolved or only known from disk at the last search, and so are evicted first. An alert may
 /// have been posted again since.
 #[derive(Debug, Default)]
-pub(super) struct Spare {
+pub(super) struct EvictionCandidates {
     searched_at: Time,
     by_name: BTreeMap<NameId, Vec<Fingerprint>>,
     stale: Vec<Fingerprint>,
 }
 
-fn is_spare(entry: &Entry, now: Time) -> bool {
+fn is_candidate(entry: &Entry, now: Time) -> bool {
     entry.source() == Source::Disk || entry.resolved_at(now)
 }
 
 fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fingerprint> {
     while let Some(alert) = list.pop() {
-        if entries.get(&alert).is_some_and(|entry| is_spare(entry, now)) {
+        if entries.get(&alert).is_some_and(|entry| is_candidate(entry, now)) {
             return Some(alert);
         }
     }
     None
 }
 
-impl Spare {
+impl EvictionCandidates {
     /// Takes a candidate to evict: one of `name`, or else any alert from disk that may be stale. `None` if there is
     /// none.
     ///
@@ -68,9 +68,9 @@ impl Spare {
     }
 
     fn search(&mut self, entries: &Entries, now: Time) {
-        *self = Spare { searched_at: now, ..Spare::default() };
+        *self = EvictionCandidates { searched_at: now, ..EvictionCandidates::default() };
 
-        for (alert, entry) in entries.iter().filter(|(_, entry)| is_spare(entry, now)) {
+        for (alert, entry) in entries.iter().filter(|(_, entry)| is_candidate(entry, now)) {
             self.by_name.entry(NameId::of(entry)).or_default().push(*alert);
             if entry.may_be_stale(now) {
                 self.stale.push(*alert);

@@ -6,15 +6,15 @@ use chrono::TimeDelta;
 
 use super::{
     AlertsConfig, PutOutcome,
-    budget::{self, Admission, Budget, NameId, Newcomer, Routing},
+    budget::{self, Admission, Budget, IncomingAlert, NameId, Routing},
     dropped::{DropCause, DroppedNames},
     limit::Limiter,
-    spare::Spare,
+    spare::EvictionCandidates,
     tombstones::Tombstones,
 };
 use crate::{
     alert::{
-        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Labels, Meaning, Posted, Source, accept,
+        Alert, Change, Entry, Fingerprint, FingerprintMap, Interner, Labels, PostEffect, Posted, Source, accept,
         change_between, merge, merge_from_peer, prefetch, prefetch_annotations,
     },
     base::{
@@ -31,7 +31,7 @@ const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
 pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
     limiter: Limiter,
-    spare: Spare,
+    eviction_candidates: EvictionCandidates,
     pub tombstones: Tombstones,
     /// How long the tombstone of a garbage-collected alert is kept.
     retention: TimeDelta,
@@ -57,7 +57,7 @@ impl Table {
             entries: FingerprintMap::default(),
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::within(config.memory_max),
-            spare: Spare::default(),
+            eviction_candidates: EvictionCandidates::default(),
             retention: delta(config.retention),
             texts: Interner::default(),
             budget: Budget::new(config.memory_max),
@@ -97,7 +97,7 @@ impl Table {
                 reweigh(entry, &mut self.budget);
                 self.limiter.changed(entry);
                 if self.is_routed && change == Change::Resolved {
-                    self.spare.add(entry);
+                    self.eviction_candidates.add(entry);
                 }
                 outcome.changes.push((Arc::clone(entry), change));
             }
@@ -108,7 +108,7 @@ impl Table {
     fn put_new(&mut self, posted: &Posted<'_>, now: Time, outcome: &mut PutOutcome) {
         let fires = posted.ends_at > now;
         let labels = || Labels::from_sorted(&posted.labels);
-        if !self.make_room(Newcomer::posted(posted, fires), Source::Sender, labels, now) {
+        if !self.make_room(IncomingAlert::posted(posted, fires), Source::Sender, labels, now) {
             self.limiter.forget(posted.name(), posted.fingerprint);
             // Dropping the resolution of an unknown alert changes nothing, so it is not reported.
             if fires {
@@ -118,8 +118,8 @@ impl Table {
             return;
         }
 
-        let period = self.tombstones.period_for(posted.fingerprint, fires);
-        let alert = accept(posted, period, now, &mut self.texts);
+        let firing_number = self.tombstones.firing_number_for(posted.fingerprint, fires);
+        let alert = accept(posted, firing_number, now, &mut self.texts);
         let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
 
         self.add(&entry);
@@ -141,27 +141,27 @@ impl Table {
         };
 
         let is_from_peer = source == Source::Peer;
-        let mut held = entry.lock();
-        let merged = if is_from_peer { merge_from_peer(&held, alert, now)? } else { merge(&held, alert) };
+        let mut current = entry.lock();
+        let merged = if is_from_peer { merge_from_peer(&current, alert, now)? } else { merge(&current, alert) };
 
-        let is_vouched = is_from_peer && peer_vouches(entry, &held, alert, &merged, now);
-        if merged == *held && !is_vouched {
+        let is_vouched = is_from_peer && peer_vouches(entry, &current, alert, &merged, now);
+        if merged == *current && !is_vouched {
             return None;
         }
 
-        if has_ended(entry, &held, now) {
+        if has_ended(entry, &current, now) {
             entry.note_end();
         }
         if is_from_peer {
-            note_peer_record(entry, &held, alert, &merged, now);
+            note_peer_record(entry, &current, alert, &merged, now);
         }
         if is_vouched {
             entry.set_source(Source::Peer);
         }
 
-        let change = change_between(&held, &merged, now);
-        *held = merged;
-        drop(held);
+        let change = change_between(&current, &merged, now);
+        *current = merged;
+        drop(current);
 
         reweigh(entry, &mut self.budget);
         self.limiter.changed(entry);
@@ -170,7 +170,7 @@ impl Table {
 
     /// Adds an alert from a peer or from the disk that is not in the table. Returns `None` if there is no room.
     fn restore_new(&mut self, alert: &Alert, source: Source, now: Time) -> Option<Arc<Entry>> {
-        if !self.make_room(Newcomer::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
+        if !self.make_room(IncomingAlert::record(alert, !alert.explicit), source, || alert.labels.clone(), now) {
             return None;
         }
 
@@ -229,7 +229,13 @@ impl Table {
     }
 
     /// Evicts alerts as far as that is needed and fair, to make room for `new`. Returns whether `new` may be added.
-    fn make_room(&mut self, mut new: Newcomer, source: Source, labels: impl FnOnce() -> Labels, now: Time) -> bool {
+    fn make_room(
+        &mut self,
+        mut new: IncomingAlert,
+        source: Source,
+        labels: impl FnOnce() -> Labels,
+        now: Time,
+    ) -> bool {
         if self.budget.is_nearly_full() {
             self.crowded_at = Some(now);
         }
@@ -248,9 +254,10 @@ impl Table {
             let name = victim.map_or(new.name, |entry| NameId::of(entry));
             let from_any_name = victim.is_none() && self.budget.is_small(name);
             let is_live = source != Source::Disk && self.budget.may_displace(new);
-            let spare = if is_live { self.spare.take(name, from_any_name, &self.entries, now) } else { None };
+            let candidate =
+                if is_live { self.eviction_candidates.take(name, from_any_name, &self.entries, now) } else { None };
 
-            let Some(alert) = spare.or(victim.map(|entry| entry.fingerprint())) else {
+            let Some(alert) = candidate.or(victim.map(|entry| entry.fingerprint())) else {
                 self.full_at = Some(now);
                 return false;
             };
@@ -283,7 +290,7 @@ impl Table {
             let fingerprint = entry.fingerprint();
             let alert = entry.lock();
             let is_unchanged = alert.updated_at == updated_at
-                && self.entries.get(&fingerprint).is_some_and(|held| Arc::ptr_eq(held, &entry));
+                && self.entries.get(&fingerprint).is_some_and(|current| Arc::ptr_eq(current, &entry));
             if !is_unchanged {
                 continue;
             }
@@ -300,7 +307,7 @@ impl Table {
         }
 
         self.is_routed &= self.is_crowded(now);
-        self.spare = Spare::default();
+        self.eviction_candidates = EvictionCandidates::default();
         self.tombstones.expire(now);
         self.texts.sweep();
         shrink!(self.entries);
@@ -316,22 +323,22 @@ fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
 
 /// Whether a peer's `record` confirms an alert that this node knows only from disk. `current` is this node's copy, and
 /// `merged` the merge of both.
-fn peer_vouches(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
-    let is_stored = entry.source() == Source::Disk && !held.explicit;
+fn peer_vouches(entry: &Entry, current: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
+    let only_on_disk = entry.source() == Source::Disk && !current.explicit;
     let is_record_older = record.has_expired(now) && !merged.resolved_at(now);
-    is_stored && !is_record_older
+    only_on_disk && !is_record_older
 }
 
 /// Updates the source, the grace period and the `was_restored` flag of `entry`, when a peer's `record` turns `current`
 /// into `merged`.
-fn note_peer_record(entry: &Entry, held: &Alert, record: &Alert, merged: &Alert, now: Time) {
+fn note_peer_record(entry: &Entry, current: &Alert, record: &Alert, merged: &Alert, now: Time) {
     if merged.has_expired(now) {
         entry.note_end();
     }
 
-    let has_later_post = clock::is_after(merged.updated_at, held.updated_at, LATER_POST);
+    let has_later_post = clock::is_after(merged.updated_at, current.updated_at, LATER_POST);
     if has_later_post {
-        let has_refired = held.resolved_at(now) && merged.period > held.period;
+        let has_refired = current.resolved_at(now) && merged.firing_number > current.firing_number;
         if has_refired {
             entry.set_source(Source::Peer);
         } else if entry.source() == Source::Sender {
@@ -360,14 +367,14 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     let mut alert = entry.lock();
     let source = entry.source();
     let was_away = source == Source::Disk || entry.is_in_grace(now);
-    let meaning = Meaning::of(posted, &alert, was_away, now);
-    if meaning != Meaning::Refresh {
-        tracing::trace!(component = "provider", alert = %posted.fingerprint, ?meaning, "post");
+    let effect = PostEffect::of(posted, &alert, was_away, now);
+    if effect != PostEffect::Refresh {
+        tracing::trace!(component = "provider", alert = %posted.fingerprint, meaning = ?effect, "post");
     }
 
-    match (meaning, source) {
-        (Meaning::Outdated, _) => return Change::Refreshed,
-        (Meaning::Refresh | Meaning::Continues, Source::Peer | Source::Both)
+    match (effect, source) {
+        (PostEffect::Outdated, _) => return Change::Refreshed,
+        (PostEffect::Refresh | PostEffect::Continues, Source::Peer | Source::Both)
             if clock::is_after(now, alert.updated_at, LATER_POST) =>
         {
             *missed = (*missed).max(Some(alert.updated_at));
@@ -382,7 +389,7 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     entry.set_grace(None);
 
     let was_event = alert.is_event();
-    let change = match meaning.apply(posted, &mut alert, now, texts) {
+    let change = match effect.apply(posted, &mut alert, now, texts) {
         // This second post shows that the alert is no one-time event. A plain refresh is not written to disk, so after
         // a crash the stored record would still pass for an event.
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,

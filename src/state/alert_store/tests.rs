@@ -40,8 +40,8 @@ fn change(alerts: &Alerts, posted: &Posted<'_>, now: i64) -> Option<Change> {
     outcome.changes.first().map(|(_, change)| *change)
 }
 
-fn period(alerts: &Alerts, posted: &Posted<'_>) -> u64 {
-    alerts.get(posted.fingerprint).unwrap().lock().period
+fn firing_number(alerts: &Alerts, posted: &Posted<'_>) -> u64 {
+    alerts.get(posted.fingerprint).unwrap().lock().firing_number
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_refresh_is_counted_and_moves_the_shared_entry() {
 }
 
 #[test]
-fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
+fn a_stale_peer_does_not_revive_a_resolved_and_garbage_collected_alert() {
     let here = store(0);
     let there = store(0);
     let fires = post("a", 1, 5, 100);
@@ -71,8 +71,8 @@ fn a_peer_that_was_away_does_not_revive_what_ended_and_was_forgotten() {
     change(&here, &post("a", 1, 5, 20), 20);
     here.gc(at(30), &|_| false);
 
-    let told = there.get(fires.fingerprint).unwrap().alert();
-    let (entry, _) = here.insert(&told, at(40)).unwrap();
+    let peer_copy = there.get(fires.fingerprint).unwrap().alert();
+    let (entry, _) = here.insert(&peer_copy, at(40)).unwrap();
     assert_eq!((entry.alert().explicit, entry.alert().ends_at), (true, Some(at(20))));
 
     // The peer learns of the resolution in return.
@@ -97,7 +97,7 @@ fn an_end_that_lies_an_instant_ahead_is_an_end() {
     assert_eq!(change(&alerts, &ahead(30), 30), Some(Change::Resolved));
 
     let alert = alerts.get(ahead(30).fingerprint).unwrap().alert();
-    assert_eq!((alert.explicit, alert.period, alert.resolved_at(at(31))), (true, 1, true));
+    assert_eq!((alert.explicit, alert.firing_number, alert.resolved_at(at(31))), (true, 1, true));
 
     // A post without an end fires, however short `resolve_timeout` is.
     let lives = Posted { timeout: true, ..ahead(40) };
@@ -116,7 +116,7 @@ fn the_repeated_end_of_one_replica_does_not_end_what_the_other_fires() {
 
     assert_eq!(change(&alerts, &ended, 50), None);
     assert!(!alerts.get(ended.fingerprint).unwrap().resolved_at(at(60)));
-    assert_eq!(period(&alerts, &ended), 2);
+    assert_eq!(firing_number(&alerts, &ended), 2);
 
     assert_eq!(change(&alerts, &post("a", 1, 9, 70), 70), Some(Change::Resolved));
 }
@@ -130,10 +130,10 @@ fn the_repeated_end_of_one_replica_counts_once_the_other_has_fallen_silent() {
     change(&alerts, &ended, 30);
     change(&alerts, &again, 40);
 
-    let told = [50, 61, 62].map(|now| change(&alerts, &ended, now));
-    assert_eq!(told, [None, Some(Change::Resolved), None]);
+    let changes = [50, 61, 62].map(|now| change(&alerts, &ended, now));
+    assert_eq!(changes, [None, Some(Change::Resolved), None]);
     let alert = alerts.get(ended.fingerprint).unwrap().alert();
-    assert_eq!((alert.explicit, alert.ends_at, alert.period), (true, Some(at(60)), 2));
+    assert_eq!((alert.explicit, alert.ends_at, alert.firing_number), (true, Some(at(60)), 2));
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn two_nodes_that_hear_of_an_end_and_of_the_next_firing_at_once_agree_that_it_fi
 }
 
 #[test]
-fn a_sender_that_fires_with_the_same_start_can_end_it_with_the_same_words() {
+fn an_alert_that_refires_with_the_same_start_is_resolved_by_the_same_post() {
     let alerts = store(0);
     let fires = post("a", 1, 5, 300);
     let ended = post("a", 1, 5, 30);
@@ -188,7 +188,7 @@ fn gc_removes_resolved_alerts_that_are_not_needed() {
 }
 
 #[test]
-fn what_comes_back_while_the_clean_up_asks_stays() {
+fn an_alert_that_is_posted_again_during_gc_is_kept() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20)], at(10));
 
@@ -201,7 +201,7 @@ fn what_comes_back_while_the_clean_up_asks_stays() {
 }
 
 #[test]
-fn a_forgotten_alert_goes_on_counting_its_periods() {
+fn a_garbage_collected_alert_continues_its_firing_numbers() {
     let alerts = store(0);
     let fires = post("a", 1, 5, 20);
     let again = post("a", 1, 40, 90);
@@ -209,16 +209,16 @@ fn a_forgotten_alert_goes_on_counting_its_periods() {
     alerts.gc(at(30), &|_| false);
 
     assert_eq!(change(&alerts, &again, 50), Some(Change::New));
-    assert_eq!(period(&alerts, &again), 2);
+    assert_eq!(firing_number(&alerts, &again), 2);
 
     alerts.gc(at(100), &|_| false);
     let repeated_end = post("a", 1, 40, 90);
     assert_eq!(change(&alerts, &repeated_end, 110), Some(Change::New));
-    assert_eq!(period(&alerts, &repeated_end), 2);
+    assert_eq!(firing_number(&alerts, &repeated_end), 2);
 }
 
 #[test]
-fn the_memory_of_periods_ends_with_the_retention() {
+fn firing_numbers_restart_after_the_retention() {
     let alerts = store(0);
     alerts.put(&[post("a", 1, 5, 20)], at(10));
     alerts.gc(at(30), &|_| false);
@@ -226,11 +226,11 @@ fn the_memory_of_periods_ends_with_the_retention() {
 
     let again = post("a", 1, 2_000, 2_100);
     alerts.put(std::slice::from_ref(&again), at(2_010));
-    assert_eq!(period(&alerts, &again), 1);
+    assert_eq!(firing_number(&alerts, &again), 1);
 }
 
 #[test]
-fn restored_alerts_keep_their_ends_and_get_half_a_life_of_grace() {
+fn restored_alerts_keep_their_ends_and_get_half_a_lifetime_of_grace() {
     let old = store(0);
     // Lifetimes of 240 s (as Prometheus gives), 60 s and 2 s, then an alert that still fires after the restart, and
     // resolutions by Prometheus and by a script.
@@ -310,7 +310,7 @@ async fn an_end_that_waited_behind_a_long_firing_ends_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_post_that_waited_brings_back_what_has_expired_during_the_pause() {
+async fn a_delayed_post_refires_an_alert_that_expired_during_a_pause() {
     let alerts = store(0);
     alerts.put(&[post("a", 0, 0, 40)], at(0));
     tokio::time::advance(Duration::from_secs(5)).await;
@@ -367,7 +367,7 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
     let fast = store(0);
     let firing = post("a", 0, 0, 60);
     let phase = |now| {
-        Phase::of(&alerts.get(firing.fingerprint).unwrap().alert(), Source::Sender, None, &Absence::default(), at(now))
+        Phase::of(&alerts.get(firing.fingerprint).unwrap().alert(), Source::Sender, None, &PostGaps::default(), at(now))
     };
 
     change(&alerts, &firing, 0);
@@ -381,7 +381,7 @@ fn an_ended_alert_does_not_fire_again_for_a_clock_that_is_ahead() {
 }
 
 #[test]
-fn only_an_event_or_a_distant_end_counts_from_disk() {
+fn an_alert_from_disk_fires_only_if_it_is_an_event_or_has_a_distant_end() {
     for (posts, end, expected) in [(1, 300, Phase::Firing), (2, 86_400, Phase::Firing), (2, 300, Phase::Unconfirmed)] {
         let alerts = store(0);
         let posted = Posted { generator_url: "".into(), ..post("a", 0, 0, end) };
@@ -390,16 +390,16 @@ fn only_an_event_or_a_distant_end_counts_from_disk() {
         }
 
         let alert = alerts.get(posted.fingerprint).unwrap().alert();
-        assert_eq!(Phase::of(&alert, Source::Disk, None, &Absence::default(), at(200)), expected);
+        assert_eq!(Phase::of(&alert, Source::Disk, None, &PostGaps::default(), at(200)), expected);
     }
 }
 
 #[test]
 fn a_refresh_is_news_only_if_the_old_end_would_matter() {
-    let news = |life: i64, every: i64| {
+    let news = |lifetime: i64, every: i64| {
         let alerts = store(0);
         let posts = (0..=40).map(|post| post * every);
-        posts.filter(|now| change(&alerts, &post("a", 0, 0, now + life), *now) == Some(Change::Extended)).count()
+        posts.filter(|now| change(&alerts, &post("a", 0, 0, now + lifetime), *now) == Some(Change::Extended)).count()
     };
 
     assert_eq!([news(240, 60), news(240, 120), news(240, 200), news(3600, 60)], [0, 0, 40, 2]);
@@ -431,7 +431,7 @@ mod budget {
     }
 
     #[test]
-    fn a_storm_of_names_gives_way_to_another_receiver_and_never_pushes_it_out() {
+    fn a_storm_of_names_is_evicted_for_another_receiver_and_never_evicts_its_alerts() {
         let alerts = small_store();
         alerts.set_routing(Routing::new(|labels| if labels.get("pager").is_some() { u64::MAX } else { 0 }));
         let page = |number: u32| labelled(&[("alertname", "0".to_owned()), ("pager", number.to_string())], 0);
@@ -448,7 +448,7 @@ mod budget {
     }
 
     #[test]
-    fn the_largest_name_gives_way_and_known_alerts_go_on() {
+    fn a_full_budget_evicts_from_the_largest_name_and_still_updates_known_alerts() {
         let alerts = small_store();
         let storm: Vec<_> = (0..1000).map(|instance| post("storm", instance, 5, 100)).collect();
         let refused = alerts.put(&storm, at(10)).refused;
@@ -471,7 +471,7 @@ mod budget {
     }
 
     #[test]
-    fn an_ended_or_stored_storm_gives_up_its_room_and_a_live_one_takes_no_other_end() {
+    fn a_resolved_or_restored_storm_is_evicted_and_a_firing_one_evicts_no_other_resolved_alert() {
         let alerts = small_store();
         let restarted = small_store();
         let storm =
@@ -492,7 +492,7 @@ mod budget {
     }
 
     #[test]
-    fn two_storms_do_not_push_each_other_out_again_and_again() {
+    fn two_storms_do_not_keep_evicting_each_other() {
         let alerts = small_store();
         let both: Vec<_> =
             ["a", "b"].iter().flat_map(|name| (0..500).map(|instance| post(name, instance, 5, 100))).collect();
@@ -603,7 +603,7 @@ fn a_grace_period_ends_when_the_clock_is_set_back_by_hours() {
 }
 
 #[test]
-fn a_resolved_or_stored_alert_gives_up_its_place_in_the_limit_at_once() {
+fn a_resolved_or_restored_alert_is_replaced_at_once_when_its_name_is_at_the_limit() {
     let alerts = store(2);
     let restarted = store(2);
     alerts.put(&[post("A", 1, 0, 100), post("A", 2, 0, 200)], at(0));

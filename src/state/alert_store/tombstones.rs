@@ -24,7 +24,7 @@ const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
 #[derive(Debug)]
 pub(super) struct Tombstones {
     count_max: usize,
-    periods: FingerprintMap<Tombstone>,
+    by_alert: FingerprintMap<Tombstone>,
     /// The expiry time and the alert of each tombstone, oldest first. An alert that was garbage-collected twice appears
     /// twice.
     order: VecDeque<(Seconds, Fingerprint)>,
@@ -46,7 +46,7 @@ fn narrow(number: u64) -> u32 {
 
 #[derive(Debug)]
 struct Tombstone {
-    period: u32,
+    firing_number: u32,
     until: Seconds,
     /// When the alert was resolved explicitly. `None` if it expired.
     ended: Option<Time>,
@@ -55,18 +55,18 @@ struct Tombstone {
 impl Tombstones {
     pub(super) fn within(budget: usize) -> Self {
         let count_max = TOMBSTONES_MAX.min(budget / BUDGET_PER_TOMBSTONE);
-        Tombstones { count_max, periods: FingerprintMap::default(), order: VecDeque::new() }
+        Tombstones { count_max, by_alert: FingerprintMap::default(), order: VecDeque::new() }
     }
 
     pub(super) fn len(&self) -> usize {
-        self.periods.len().max(self.order.len())
+        self.by_alert.len().max(self.order.len())
     }
 
     pub(super) fn insert(&mut self, fingerprint: Fingerprint, alert: &Alert, until: Time) {
         // A script may backdate its end to before the firing was accepted.
         let ended = if alert.explicit { alert.ends_at.max(Some(alert.accepted_at)) } else { None };
         let until = Seconds::of(until);
-        self.periods.insert(fingerprint, Tombstone { period: narrow(alert.period), until, ended });
+        self.by_alert.insert(fingerprint, Tombstone { firing_number: narrow(alert.firing_number), until, ended });
         self.order.push_back((until, fingerprint));
 
         while self.order.len() > self.count_max {
@@ -76,10 +76,10 @@ impl Tombstones {
 
     /// Removes the tombstone of an alert that is new to the store, and returns the alert's firing number. That is the
     /// next number if it `fires`, the old number if the post only repeats its resolution, and 1 without a tombstone.
-    pub(super) fn period_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
-        match self.periods.remove(&fingerprint) {
-            Some(tombstone) if fires => u64::from(tombstone.period) + 1,
-            Some(tombstone) => tombstone.period.into(),
+    pub(super) fn firing_number_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
+        match self.by_alert.remove(&fingerprint) {
+            Some(tombstone) if fires => u64::from(tombstone.firing_number) + 1,
+            Some(tombstone) => tombstone.firing_number.into(),
             None => 1,
         }
     }
@@ -91,9 +91,9 @@ impl Tombstones {
             return None;
         }
 
-        let tombstone = self.periods.get(&alert.fingerprint())?;
+        let tombstone = self.by_alert.get(&alert.fingerprint())?;
         let at = tombstone.ended?;
-        firings::is_collected_end_of(Dated { period: tombstone.period.into(), at }, alert).then_some(at)
+        firings::is_collected_end_of(Dated { firing_number: tombstone.firing_number.into(), at }, alert).then_some(at)
     }
 
     pub(super) fn expire(&mut self, now: Time) {
@@ -103,13 +103,13 @@ impl Tombstones {
         }
 
         shrink!(self.order);
-        shrink!(self.periods);
+        shrink!(self.by_alert);
     }
 
     fn drop_oldest(&mut self) {
         let Some((until, fingerprint)) = self.order.pop_front() else { return };
-        if self.periods.get(&fingerprint).is_some_and(|tombstone| tombstone.until <= until) {
-            self.periods.remove(&fingerprint);
+        if self.by_alert.get(&fingerprint).is_some_and(|tombstone| tombstone.until <= until) {
+            self.by_alert.remove(&fingerprint);
         }
     }
 }

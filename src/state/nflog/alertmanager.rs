@@ -5,12 +5,12 @@ use std::collections::HashSet;
 use super::{
     entry::{LogEntry, clamp},
     history::{Fired, History, LastStatus, Resolved},
-    key::{AlertHash, Writer},
+    key::{AlertHash, NodeHash},
 };
 use crate::{base::clock::Time, integrations::ReceiverData};
 
 /// The firing number assumed for alerts in Alertmanager's entries, since Alertmanager does not number firings.
-pub const LOWEST_PERIOD: u64 = 1;
+pub const LOWEST_FIRING_NUMBER: u64 = 1;
 
 /// A log entry as Alertmanager writes it, which lists only the alerts of the last notification.
 #[derive(Clone, Debug)]
@@ -34,8 +34,10 @@ impl LogEntry {
 
         let mut history = Vec::with_capacity(batch.firing.len() + batch.resolved.len());
         for hash in &batch.firing {
-            let period = history_before(hash).map_or(LOWEST_PERIOD, |known| period_of_listed_firing(known, at));
-            let fired = Fired { done: at, period, writer: Writer::UNKNOWN, sent: at, saw: None };
+            let firing_number =
+                history_before(hash).map_or(LOWEST_FIRING_NUMBER, |prior| number_of_listed_firing(prior, at));
+            let fired =
+                Fired { answered_at: at, firing_number, node_hash: NodeHash::UNKNOWN, requested_at: at, saw: None };
             history.push((AlertHash(*hash), History { fired: Some(fired), ..History::default() }));
         }
         for hash in &batch.resolved {
@@ -44,10 +46,10 @@ impl LogEntry {
 
         if let Some(before) = before.filter(|before| before.notified_at < at) {
             let listed: HashSet<u64> = batch.firing.iter().chain(&batch.resolved).copied().collect();
-            for (hash, known) in before.histories() {
-                let is_open = matches!(known.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
+            for (hash, prior) in before.histories() {
+                let is_open = matches!(prior.last_status(), LastStatus::Fired(_) | LastStatus::Unsure);
                 if is_open && !listed.contains(&hash.0) {
-                    history.push((hash, ended(Some(known), at)));
+                    history.push((hash, ended(Some(prior), at)));
                 }
             }
         }
@@ -75,7 +77,7 @@ impl LogEntry {
                 }
                 LastStatus::Resolved(status) => {
                     resolved.push(hash.0);
-                    last_resolved = last_resolved.max(Some(status.done));
+                    last_resolved = last_resolved.max(Some(status.answered_at));
                 }
                 LastStatus::None => {}
             }
@@ -90,19 +92,27 @@ impl LogEntry {
 
 /// Infers the firing number of an alert that Alertmanager notified as firing at `at`. If `prior` has an earlier
 /// "resolved", this is a new firing and gets the next number, as it will in the alert store when it is posted again.
-fn period_of_listed_firing(known: &History, at: Time) -> u64 {
-    let highest = known.highest_period().max(LOWEST_PERIOD);
-    match known.last_status() {
-        LastStatus::Resolved(end) if end.done < at => highest.max(end.period.saturating_add(1)),
+fn number_of_listed_firing(prior: &History, at: Time) -> u64 {
+    let highest = prior.highest_firing_number().max(LOWEST_FIRING_NUMBER);
+    match prior.last_status() {
+        LastStatus::Resolved(end) if end.answered_at < at => highest.max(end.firing_number.saturating_add(1)),
         _ => highest,
     }
 }
 
 /// Returns the history of an alert that Alertmanager notified as resolved at `at` or before. `prior` supplies the
 /// firing number.
-fn ended(known: Option<&History>, at: Time) -> History {
-    let period = known.map_or(LOWEST_PERIOD, |known| known.highest_period().max(LOWEST_PERIOD));
-    let resolved =
-        Resolved { done: at, period, writer: Writer::UNKNOWN, explicit: false, ends_at: at, sent: at, saw: None };
+fn ended(prior: Option<&History>, at: Time) -> History {
+    let firing_number =
+        prior.map_or(LOWEST_FIRING_NUMBER, |prior| prior.highest_firing_number().max(LOWEST_FIRING_NUMBER));
+    let resolved = Resolved {
+        answered_at: at,
+        firing_number,
+        node_hash: NodeHash::UNKNOWN,
+        explicit: false,
+        ends_at: at,
+        requested_at: at,
+        saw: None,
+    };
     History { resolved: Some(resolved), ..History::default() }
 }

@@ -31,13 +31,22 @@ impl LogEntry {
 /// Returns a history that has only the last status of `history`, with all times capped at `past`.
 fn no_later_than(history: &History, past: Time) -> History {
     let cap = |at: Time| at.min(past);
-    let mut capped = History { known: history.known.filter(|known| known.ends_at <= past), ..History::default() };
+    let mut capped = History {
+        latest_end: history.latest_end.filter(|latest_end| latest_end.ends_at <= past),
+        ..History::default()
+    };
 
     if let LastStatus::Resolved(&old) = history.last_status() {
-        capped.resolved =
-            Some(Resolved { done: cap(old.done), sent: cap(old.sent), ends_at: cap(old.ends_at), saw: None, ..old });
+        capped.resolved = Some(Resolved {
+            answered_at: cap(old.answered_at),
+            requested_at: cap(old.requested_at),
+            ends_at: cap(old.ends_at),
+            saw: None,
+            ..old
+        });
     } else if let Some(old) = history.fired {
-        capped.fired = Some(Fired { done: cap(old.done), sent: cap(old.sent), saw: None, ..old });
+        capped.fired =
+            Some(Fired { answered_at: cap(old.answered_at), requested_at: cap(old.requested_at), saw: None, ..old });
     }
     capped
 }

@@ -10,8 +10,8 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use xxhash_rust::xxh64::Xxh64;
 
 use super::{
-    history::{Fired, History, Known, LastStatus, Resolved},
-    key::{AlertHash, Writer},
+    history::{Fired, History, LastStatus, LatestEnd, Resolved},
+    key::{AlertHash, NodeHash},
     notified::Histories,
 };
 use crate::{
@@ -85,21 +85,21 @@ impl LogEntry {
     /// not last notified as firing, if an end of that firing is already recorded, or if `end` belongs to an earlier
     /// firing.
     #[must_use]
-    pub fn note_of(&self, end: End) -> Option<(AlertHash, Known)> {
+    pub fn note_of(&self, end: End) -> Option<(AlertHash, LatestEnd)> {
         let history = self.history(end.alert)?;
         let LastStatus::Fired(status) = history.last_status() else { return None };
-        if history.known.is_some_and(|known| known.ends_at > status.sent) {
+        if history.latest_end.is_some_and(|latest_end| latest_end.ends_at > status.requested_at) {
             return None;
         }
-        if firings::precedes_notified(Dated { period: end.period, at: end.ends_at }, status.dated()) {
+        if firings::precedes_notified(Dated { firing_number: end.firing_number, at: end.ends_at }, status.dated()) {
             return None;
         }
 
         // With a slow receiver the firing may have been sent after its end.
-        let ends_at = end.ends_at.max(status.sent + chrono::TimeDelta::nanoseconds(1));
+        let ends_at = end.ends_at.max(status.requested_at + chrono::TimeDelta::nanoseconds(1));
         // The higher firing number wins the merge, and this node may have restarted its numbering.
-        let period = end.period.max(history.known.map_or(0, |known| known.period));
-        Some((end.alert, Known { period, explicit: end.explicit, ends_at: clamp(ends_at) }))
+        let firing_number = end.firing_number.max(history.latest_end.map_or(0, |latest_end| latest_end.firing_number));
+        Some((end.alert, LatestEnd { firing_number, explicit: end.explicit, ends_at: clamp(ends_at) }))
     }
 
     /// The histories of all alerts, in order of hashes.
@@ -109,12 +109,12 @@ impl LogEntry {
 
     /// Whether the node with `node_hash` sent a notification that was answered at or after `since`.
     #[must_use]
-    pub fn has_notification_by(&self, writer: Writer, since: Time) -> bool {
-        let fired = |history: &History| history.fired.map(|status| (status.writer, status.done));
-        let resolved = |history: &History| history.resolved.map(|status| (status.writer, status.done));
+    pub fn has_notification_by(&self, node_hash: NodeHash, since: Time) -> bool {
+        let fired = |history: &History| history.fired.map(|status| (status.node_hash, status.answered_at));
+        let resolved = |history: &History| history.resolved.map(|status| (status.node_hash, status.answered_at));
 
         let mut statuses = self.history.iter().flat_map(|(_, history)| [fired(history), resolved(history)]).flatten();
-        statuses.any(|(by, done)| by == writer && done >= since)
+        statuses.any(|(by, answered_at)| by == node_hash && answered_at >= since)
     }
 
     /// Whether the receiver may believe that some alert fires.
@@ -159,38 +159,51 @@ impl LogEntry {
     /// Returns the entry that results from logging `delivered` in `current`, which is `None` for a key's first
     /// notification.
     #[must_use]
-    pub fn after(current: Option<&LogEntry>, delivered: &Delivered, writer: Writer, retention: Duration) -> LogEntry {
+    pub fn after(
+        current: Option<&LogEntry>,
+        delivered: &Delivered,
+        node_hash: NodeHash,
+        retention: Duration,
+    ) -> LogEntry {
         // All alerts of the notification get the same times, later than those of the previous notification. So the
         // entry of a node with a slow clock does not lose the merge.
         let earliest = delivered
-            .seen
+            .prior_entry
             .as_ref()
-            .and_then(|seen| seen.last_noted().checked_add_signed(chrono::TimeDelta::nanoseconds(1)));
-        let sent = clamp(earliest.map_or(delivered.sent, |earliest| earliest.max(delivered.sent)));
-        let done = clamp(delivered.done.max(sent));
+            .and_then(|prior_entry| prior_entry.last_noted().checked_add_signed(chrono::TimeDelta::nanoseconds(1)));
+        let requested_at =
+            clamp(earliest.map_or(delivered.requested_at, |earliest| earliest.max(delivered.requested_at)));
+        let answered_at = clamp(delivered.answered_at.max(requested_at));
 
-        let history: Histories = delivered.statuses(writer, sent, done).collect();
+        let history: Histories = delivered.statuses(node_hash, requested_at, answered_at).collect();
         let receiver_data = match &delivered.receiver_data {
-            Some(receiver_data) => (receiver_data.clone(), done),
+            Some(receiver_data) => (receiver_data.clone(), answered_at),
             None => (ReceiverData::new(), Time::MIN_UTC),
         };
-        let mut entry = LogEntry::of(1, done, done, receiver_data, history);
+        let mut entry = LogEntry::of(1, answered_at, answered_at, receiver_data, history);
         entry.due_at = clamp(delivered.due);
 
         if let Some(current) = current {
             entry.join(current);
             entry.log_count = current.log_count.saturating_add(1);
         }
-        entry.expires_at = entry.expires_at.max(entry.end_of_life(done, delivered.repeat_interval, retention));
+        entry.expires_at = entry.expires_at.max(entry.end_of_life(answered_at, delivered.repeat_interval, retention));
         entry
     }
 
     /// Returns `current` with the alerts' ends in `notes` recorded, and renewed for `retention`. That does not count as
     /// a notification, and does not move flush times.
     #[must_use]
-    pub fn noted(current: Option<&LogEntry>, notes: &[(AlertHash, Known)], now: Time, retention: Duration) -> LogEntry {
-        let history =
-            notes.iter().map(|(alert, end)| (*alert, History { known: Some(*end), ..History::default() })).collect();
+    pub fn noted(
+        current: Option<&LogEntry>,
+        notes: &[(AlertHash, LatestEnd)],
+        now: Time,
+        retention: Duration,
+    ) -> LogEntry {
+        let history = notes
+            .iter()
+            .map(|(alert, end)| (*alert, History { latest_end: Some(*end), ..History::default() }))
+            .collect();
         let never = Time::UNIX_EPOCH;
         let mut entry = LogEntry::of(0, never, never, (ReceiverData::new(), Time::MIN_UTC), history);
         entry.expires_at = now.checked_add_signed(delta(retention)).unwrap_or(Time::MAX_UTC);
@@ -245,14 +258,27 @@ impl LogEntry {
             add(&[alert.0]);
             if let Some(status) = history.fired {
                 let saw = status.saw.map_or(0, nanos);
-                add(&[nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0]);
+                add(&[
+                    nanos(status.answered_at),
+                    nanos(status.requested_at),
+                    saw,
+                    status.firing_number,
+                    status.node_hash.0,
+                ]);
             }
             if let Some(status) = history.resolved {
                 let saw = status.saw.map_or(0, nanos);
-                add(&[nanos(status.done), nanos(status.sent), saw, status.period, status.writer.0, 1]);
+                add(&[
+                    nanos(status.answered_at),
+                    nanos(status.requested_at),
+                    saw,
+                    status.firing_number,
+                    status.node_hash.0,
+                    1,
+                ]);
             }
-            if let Some(known) = history.known {
-                add(&[nanos(known.ends_at), known.period, 2 + u64::from(known.explicit)]);
+            if let Some(latest_end) = history.latest_end {
+                add(&[nanos(latest_end.ends_at), latest_end.firing_number, 2 + u64::from(latest_end.explicit)]);
             }
             if let Some(missed) = history.missed {
                 add(&[nanos(missed), 4]);
@@ -275,7 +301,7 @@ fn data_rank(receiver_data: &ReceiverData) -> Vec<u8> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     pub alert: AlertHash,
-    pub period: u64,
+    pub firing_number: u64,
     pub explicit: bool,
     pub ends_at: Time,
 }
@@ -284,13 +310,13 @@ pub struct End {
 #[derive(Clone, Debug)]
 pub struct Delivered {
     /// The log entry as it was when the request began. `None` if there was none.
-    pub seen: Option<Arc<LogEntry>>,
+    pub prior_entry: Option<Arc<LogEntry>>,
     /// The time of the flush that the notification belongs to.
     pub due: Time,
     /// When the request began, by this node's clock as corrected against its peers.
-    pub sent: Time,
+    pub requested_at: Time,
     /// When the receiver answered, by this node's clock as corrected against its peers.
-    pub done: Time,
+    pub answered_at: Time,
     /// The firing alerts of the notification, each with its firing number.
     pub firing: Vec<(AlertHash, u64)>,
     /// The resolved alerts. With `send_resolved: false` they are logged, although the message did not have them.
@@ -301,28 +327,33 @@ pub struct Delivered {
 }
 
 impl Delivered {
-    fn statuses(&self, writer: Writer, sent: Time, done: Time) -> impl Iterator<Item = (AlertHash, History)> {
-        let seen = |alert| self.seen.as_ref()?.history(alert);
+    fn statuses(
+        &self,
+        node_hash: NodeHash,
+        requested_at: Time,
+        answered_at: Time,
+    ) -> impl Iterator<Item = (AlertHash, History)> {
+        let prior_history = |alert| self.prior_entry.as_ref()?.history(alert);
 
-        let firing = self.firing.iter().map(move |(alert, period)| {
-            let saw = seen(*alert).and_then(|seen| seen.resolved).map(|end| end.done);
-            let fired = Fired { done, period: *period, writer, sent, saw };
+        let firing = self.firing.iter().map(move |(alert, firing_number)| {
+            let saw = prior_history(*alert).and_then(|prior| prior.resolved).map(|end| end.answered_at);
+            let fired = Fired { answered_at, firing_number: *firing_number, node_hash, requested_at, saw };
             (*alert, History { fired: Some(fired), ..History::default() })
         });
 
         let resolved = self.resolved.iter().map(move |end| {
-            let saw = seen(end.alert).and_then(|seen| seen.fired).map(|fired| fired.done);
-            let End { period, explicit, ends_at, .. } = *end;
-            let resolved = Resolved { done, period, writer, explicit, ends_at, sent, saw };
-            (end.alert, History { resolved: Some(resolved), known: Some(known(end)), ..History::default() })
+            let saw = prior_history(end.alert).and_then(|prior| prior.fired).map(|fired| fired.answered_at);
+            let End { firing_number, explicit, ends_at, .. } = *end;
+            let resolved = Resolved { answered_at, firing_number, node_hash, explicit, ends_at, requested_at, saw };
+            (end.alert, History { resolved: Some(resolved), latest_end: Some(latest_end(end)), ..History::default() })
         });
 
         firing.chain(resolved)
     }
 }
 
-fn known(end: &End) -> Known {
-    Known { period: end.period, explicit: end.explicit, ends_at: end.ends_at }
+fn latest_end(end: &End) -> LatestEnd {
+    LatestEnd { firing_number: end.firing_number, explicit: end.explicit, ends_at: end.ends_at }
 }
 
 /// Clamps `at` to the years 1677 to 2262. That is the range of the 64-bit nanoseconds on disk and on the wire, so all

@@ -1,6 +1,6 @@
 //! The notification history of one alert at one integration, and how two copies of it merge. Pure.
 
-use super::key::Writer;
+use super::key::NodeHash;
 use crate::{
     alert::{
         Alert,
@@ -16,13 +16,13 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fired {
     /// When the receiver's latest answer arrived.
-    pub done: Time,
+    pub answered_at: Time,
     /// The node that got the answer at `answered_at`.
-    pub writer: Writer,
+    pub node_hash: NodeHash,
     /// When the last request began.
-    pub sent: Time,
+    pub requested_at: Time,
     /// The alert's firing number in the request at `requested_at`.
-    pub period: u64,
+    pub firing_number: u64,
     /// The `answered_at` of the newest "resolved" notification that the sending node knew of when its request began.
     /// `None` if it knew of none.
     pub saw: Option<Time>,
@@ -31,10 +31,10 @@ pub struct Fired {
 /// The latest notification of an alert as resolved. Merged like [`Fired`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resolved {
-    pub done: Time,
-    pub writer: Writer,
-    pub sent: Time,
-    pub period: u64,
+    pub answered_at: Time,
+    pub node_hash: NodeHash,
+    pub requested_at: Time,
+    pub firing_number: u64,
     /// Whether the alert was resolved explicitly, by a post. Otherwise it expired.
     pub explicit: bool,
     /// The alert's end, as the notification gave it.
@@ -48,8 +48,8 @@ impl Resolved {
     /// Whether this notification resolved the current firing of `alert`, and not an earlier one.
     #[must_use]
     pub fn is_end_of(&self, alert: &Alert) -> bool {
-        let period = (self.writer != Writer::UNKNOWN).then_some(self.period);
-        firings::is_notified_end_of(period, self.ends_at, self.done, alert)
+        let firing_number = (self.node_hash != NodeHash::UNKNOWN).then_some(self.firing_number);
+        firings::is_notified_end_of(firing_number, self.ends_at, self.answered_at, alert)
     }
 }
 
@@ -57,8 +57,8 @@ impl Resolved {
 /// alert from being notified as firing. A merge prefers the higher firing number, then an explicit resolution, then the
 /// later time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Known {
-    pub period: u64,
+pub struct LatestEnd {
+    pub firing_number: u64,
     pub explicit: bool,
     pub ends_at: Time,
 }
@@ -68,7 +68,7 @@ pub struct Known {
 pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
-    pub known: Option<Known>,
+    pub latest_end: Option<LatestEnd>,
     /// When a node of an earlier release last failed to deliver the firing. This release never sets it, but passes it
     /// on so that all copies are equal.
     pub missed: Option<Time>,
@@ -90,8 +90,9 @@ impl History {
     #[must_use]
     pub fn has_ended_since(&self) -> bool {
         let LastStatus::Fired(fired) = self.last_status() else { return false };
-        self.known.is_some_and(|end| {
-            end.explicit && firings::ends_notified(Dated { period: end.period, at: end.ends_at }, fired.dated())
+        self.latest_end.is_some_and(|end| {
+            end.explicit
+                && firings::ends_notified(Dated { firing_number: end.firing_number, at: end.ends_at }, fired.dated())
         })
     }
 
@@ -115,22 +116,22 @@ impl History {
     /// Returns the last notification if it said "firing" and no end was recorded since, and `None` otherwise.
     pub(super) fn open_firing(&self) -> Option<&Fired> {
         let LastStatus::Fired(fired) = self.last_status() else { return None };
-        self.known.is_none_or(|end| end.ends_at <= fired.sent).then_some(fired)
+        self.latest_end.is_none_or(|end| end.ends_at <= fired.requested_at).then_some(fired)
     }
 
     /// Returns the highest firing number in this history. A copy of the alert with a lower number is stale.
     #[must_use]
-    pub fn highest_period(&self) -> u64 {
-        let fired = self.fired.map_or(0, |f| f.period);
-        let resolved = self.resolved.as_ref().map_or(0, |r| r.period);
-        let known = self.known.as_ref().map_or(0, |k| k.period);
-        fired.max(resolved).max(known)
+    pub fn highest_firing_number(&self) -> u64 {
+        let fired = self.fired.map_or(0, |f| f.firing_number);
+        let resolved = self.resolved.as_ref().map_or(0, |r| r.firing_number);
+        let latest_end = self.latest_end.as_ref().map_or(0, |k| k.firing_number);
+        fired.max(resolved).max(latest_end)
     }
 
     /// When the alert was last notified, if ever.
     #[must_use]
     pub fn last_notified(&self) -> Option<Time> {
-        self.fired.map(|f| f.done).max(self.resolved.as_ref().map(|r| r.done))
+        self.fired.map(|f| f.answered_at).max(self.resolved.as_ref().map(|r| r.answered_at))
     }
 
     /// Returns when the alert was last notified, or when an earlier release last failed to notify it, whichever is
@@ -141,13 +142,13 @@ impl History {
 
     /// Returns the latest of the alert's last notification, its last failed notification and its recorded end.
     pub(super) fn last_changed(&self) -> Option<Time> {
-        self.last_noted().max(self.known.map(|end| end.ends_at))
+        self.last_noted().max(self.latest_end.map(|end| end.ends_at))
     }
 
     /// When the last request with this alert began.
     #[must_use]
     pub fn last_begun(&self) -> Option<Time> {
-        self.fired.map(|f| f.sent).max(self.resolved.as_ref().map(|r| r.sent))
+        self.fired.map(|f| f.requested_at).max(self.resolved.as_ref().map(|r| r.requested_at))
     }
 
     pub(super) fn join(&mut self, other: &History) {
@@ -160,35 +161,38 @@ impl History {
             (mine, theirs) => *mine = mine.or(*theirs),
         }
 
-        self.known = self.known.max(other.known);
+        self.latest_end = self.latest_end.max(other.latest_end);
         self.missed = self.missed.max(other.missed);
     }
 }
 
 impl Fired {
     pub(super) fn dated(&self) -> Dated {
-        Dated { period: self.period, at: self.sent }
+        Dated { firing_number: self.firing_number, at: self.requested_at }
     }
 
     fn join(&mut self, other: &Fired) {
-        (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
-        (self.sent, self.period) = (self.sent, self.period).max((other.sent, other.period));
+        (self.answered_at, self.node_hash) =
+            (self.answered_at, self.node_hash).max((other.answered_at, other.node_hash));
+        (self.requested_at, self.firing_number) =
+            (self.requested_at, self.firing_number).max((other.requested_at, other.firing_number));
         self.saw = self.saw.max(other.saw);
     }
 }
 
 impl Resolved {
     fn join(&mut self, other: &Resolved) {
-        (self.done, self.writer) = (self.done, self.writer).max((other.done, other.writer));
-        let notified = |status: &Resolved| (status.sent, status.period, status.explicit, status.ends_at);
-        (self.sent, self.period, self.explicit, self.ends_at) = notified(self).max(notified(other));
+        (self.answered_at, self.node_hash) =
+            (self.answered_at, self.node_hash).max((other.answered_at, other.node_hash));
+        let notified = |status: &Resolved| (status.requested_at, status.firing_number, status.explicit, status.ends_at);
+        (self.requested_at, self.firing_number, self.explicit, self.ends_at) = notified(self).max(notified(other));
         self.saw = self.saw.max(other.saw);
     }
 }
 
 fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
-    let fired_knew = fired.saw.is_some_and(|saw| saw >= resolved.done);
-    let resolved_knew = resolved.saw.is_some_and(|saw| saw >= fired.done);
+    let fired_knew = fired.saw.is_some_and(|saw| saw >= resolved.answered_at);
+    let resolved_knew = resolved.saw.is_some_and(|saw| saw >= fired.answered_at);
     if fired_knew && !resolved_knew {
         return LastStatus::Fired(fired);
     }
@@ -196,13 +200,13 @@ fn later_of<'a>(fired: &'a Fired, resolved: &'a Resolved) -> LastStatus<'a> {
         return LastStatus::Resolved(resolved);
     }
 
-    let gap = (resolved.sent - fired.done).max(fired.sent - resolved.done);
-    let are_concurrent = !fired_knew && fired.writer != resolved.writer && gap <= NETWORK_DELAY;
+    let gap = (resolved.requested_at - fired.answered_at).max(fired.requested_at - resolved.answered_at);
+    let are_concurrent = !fired_knew && fired.node_hash != resolved.node_hash && gap <= NETWORK_DELAY;
     if are_concurrent {
         return LastStatus::Unsure;
     }
 
     // If one node sent both, or they are far apart in time, the clock decides. At equal times "firing" is the safer
     // answer.
-    if fired.done >= resolved.done { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
+    if fired.answered_at >= resolved.answered_at { LastStatus::Fired(fired) } else { LastStatus::Resolved(resolved) }
 }

@@ -46,15 +46,15 @@ impl AlertHash {
 
 /// The hash of the name of the node that sent a notification. It is 0 for Alertmanager, which does not record the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Writer(pub u64);
+pub struct NodeHash(pub u64);
 
-impl Writer {
-    pub const UNKNOWN: Writer = Writer(0);
+impl NodeHash {
+    pub const UNKNOWN: NodeHash = NodeHash(0);
 
     /// Returns the hash of the name `node`.
     #[must_use]
     pub fn named(node: &str) -> Self {
         // 0 is `UNKNOWN`.
-        Writer(xxh64(node.as_bytes(), 0).max(1))
+        NodeHash(xxh64(node.as_bytes(), 0).max(1))
     }
 }

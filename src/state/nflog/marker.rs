@@ -148,7 +148,7 @@ mod tests {
             },
         },
         state::{
-            nflog::{NflogConfig, Writer, change},
+            nflog::{NflogConfig, NodeHash, change},
             outbox::Outbox,
         },
     };
@@ -157,7 +157,7 @@ mod tests {
 
     fn open(disk: impl Disk) -> Arc<Nflog> {
         let store = Store::on(Arc::new(disk), metrics(), WriterMode::Task).unwrap();
-        let config = NflogConfig { retention: Duration::from_hours(120), writer: Writer(1) };
+        let config = NflogConfig { retention: Duration::from_hours(120), node_hash: NodeHash(1) };
         Nflog::open(config, store, Outbox::none(), Clock::simulated(MARKED_AT), metrics()).unwrap()
     }
 
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_run_that_only_collected_the_marker_is_followed() {
+    async fn a_snapshot_that_lacks_only_the_marker_counts_as_a_run_of_alertmanager() {
         let (disk, records) = stopped().await;
         assert!(is_followed(&disk, &file_of(&records[1..])));
     }
@@ -250,11 +250,11 @@ mod tests {
 
     #[tokio::test]
     async fn empty_files_are_followed_if_both_were_replaced_but_not_if_they_were_cut_or_copied() {
-        let place = tempfile::tempdir().unwrap();
-        let directory = Directory::create(place.path()).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let directory = Directory::create(folder.path()).unwrap();
         let replace_by_empty = |name: &str| directory.replace(name, &mut |_| Ok(())).unwrap();
 
-        let log = open(Directory::create(place.path()).unwrap());
+        let log = open(Directory::create(folder.path()).unwrap());
         replace_by_empty("silences");
         log.mark_snapshots(Clock::system().now());
         log.write_snapshot().unwrap();
@@ -262,23 +262,23 @@ mod tests {
         let_time_pass();
 
         for name in [SNAPSHOT, "silences"] {
-            fs::write(place.path().join(name), []).unwrap();
+            fs::write(folder.path().join(name), []).unwrap();
         }
-        assert!(!is_followed_in(place.path()).await, "cut");
+        assert!(!is_followed_in(folder.path()).await, "cut");
 
         let copy = tempfile::tempdir().unwrap();
         for name in [DATABASE, JOURNAL, SNAPSHOT, "silences"] {
-            fs::copy(place.path().join(name), copy.path().join(name)).unwrap();
+            fs::copy(folder.path().join(name), copy.path().join(name)).unwrap();
             let_time_pass();
         }
         assert!(!is_followed_in(copy.path()).await, "copied");
 
         replace_by_empty(SNAPSHOT);
-        assert!(!is_followed_in(place.path()).await, "only one is replaced");
+        assert!(!is_followed_in(folder.path()).await, "only one is replaced");
 
         replace_by_empty(SNAPSHOT);
         replace_by_empty("silences");
         let can_be_told = directory.times(SNAPSHOT).is_some();
-        assert_eq!(is_followed_in(place.path()).await, can_be_told);
+        assert_eq!(is_followed_in(folder.path()).await, can_be_told);
     }
 }

@@ -36,10 +36,10 @@ use crate::base::{
     },
 };
 
-pub use alertmanager::{LOWEST_PERIOD, ListedBatch};
+pub use alertmanager::{LOWEST_FIRING_NUMBER, ListedBatch};
 pub use entry::{Delivered, End, LogEntry};
-pub use history::{Fired, History, Known, LastStatus, Resolved};
-pub use key::{AlertHash, LogKey, Writer};
+pub use history::{Fired, History, LastStatus, LatestEnd, Resolved};
+pub use key::{AlertHash, LogKey, NodeHash};
 pub use past::PAST_KEPT;
 
 pub use crate::integrations::{ReceiverData, ReceiverValue};
@@ -75,7 +75,7 @@ pub struct NflogConfig {
     /// (`--data.retention`).
     pub retention: Duration,
     /// The hash of this node's name, which is logged with each notification that it sends.
-    pub writer: Writer,
+    pub node_hash: NodeHash,
 }
 
 /// Why the log cannot be loaded. Fatal, as in Alertmanager: starting empty would repeat every notification.
@@ -101,7 +101,7 @@ pub struct Logged {
 pub struct Nflog {
     entries: Shards,
     marker: Mutex<marker::Marker>,
-    shed_until: Mutex<removal::ShedUntil>,
+    evicted_until: Mutex<removal::EvictedUntil>,
     config: NflogConfig,
     store: Store,
     outbox: Outbox,
@@ -124,7 +124,7 @@ impl Nflog {
         let log = Arc::new(Nflog {
             entries: Shards::default(),
             marker: Mutex::default(),
-            shed_until: Mutex::default(),
+            evicted_until: Mutex::default(),
             config,
             store,
             outbox,
@@ -150,14 +150,14 @@ impl Nflog {
             let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a log entry ({error})"));
             let Ok((key, read)) = message.and_then(wire::read).inspect_err(report) else { return Ok(()) };
 
-            let entry = understand(read, None);
+            let entry = to_entry(read, None);
             if marker::is_marker(&key) {
                 self.marker.lock().at = Some(entry.notified_at);
                 return Ok(());
             }
 
-            self.hold(&key, &entry);
-            self.entries.near(&key).insert(names.share(key), Arc::new(entry));
+            self.update_digest(&key, &entry);
+            self.entries.lock_shard(&key).insert(names.share(key), Arc::new(entry));
             stored.add(bytes);
             Ok(())
         })?;
@@ -180,9 +180,9 @@ impl Nflog {
                 continue;
             }
 
-            let mut entries = self.entries.near(&key);
+            let mut entries = self.entries.lock_shard(&key);
             let before = entries.get(&key);
-            let mut joined = understand(read, before.map(Arc::as_ref));
+            let mut joined = to_entry(read, before.map(Arc::as_ref));
             if let Some(before) = before {
                 joined.join(before);
                 if joined == **before {
@@ -191,7 +191,7 @@ impl Nflog {
             }
 
             changes.push(change(&key, &joined));
-            self.hold(&key, &joined);
+            self.update_digest(&key, &joined);
             entries.insert(names.share(key), Arc::new(joined));
         }
 
@@ -203,8 +203,8 @@ impl Nflog {
 
     /// Updates the hash of `entry` in the digest that is compared with peers. Call it under the shard's lock, so that
     /// updates keep their order.
-    fn hold(&self, key: &LogKey, entry: &LogEntry) {
-        self.outbox.hold(Kind::Log, || (wire::store_key(key), entry.core_hash()), entry.compared_until());
+    fn update_digest(&self, key: &LogKey, entry: &LogEntry) {
+        self.outbox.update_digest(Kind::Log, || (wire::store_key(key), entry.core_hash()), entry.compared_until());
     }
 
     /// Returns the entry of `key`. The metrics count that as a query, and a miss as a query error, as in Alertmanager.
@@ -225,7 +225,7 @@ impl Nflog {
     /// Like [`Nflog::entry`], but not counted in metrics.
     #[must_use]
     pub fn peek(&self, key: &LogKey) -> Option<Arc<LogEntry>> {
-        let mut entries = self.entries.near(key);
+        let mut entries = self.entries.lock_shard(key);
         let entry = entries.get(key)?;
         let now = self.clock.now();
         if !entry.is_from_the_future(now) {
@@ -239,9 +239,9 @@ impl Nflog {
     /// Logs a delivered notification, and returns the new entry. The entry is visible at once, and is on disk when the
     /// returned future resolves.
     pub fn record(&self, key: &LogKey, delivered: &Delivered) -> (Arc<LogEntry>, Durable) {
-        let mut entries = self.entries.near(key);
+        let mut entries = self.entries.lock_shard(key);
         let entry =
-            LogEntry::after(entries.get(key).map(Arc::as_ref), delivered, self.config.writer, self.config.retention);
+            LogEntry::after(entries.get(key).map(Arc::as_ref), delivered, self.config.node_hash, self.config.retention);
         self.put(&mut entries, key, entry)
     }
 
@@ -260,8 +260,8 @@ impl Nflog {
         self.note(key, &[]);
     }
 
-    fn note(&self, key: &LogKey, notes: &[(AlertHash, Known)]) {
-        let mut entries = self.entries.near(key);
+    fn note(&self, key: &LogKey, notes: &[(AlertHash, LatestEnd)]) {
+        let mut entries = self.entries.lock_shard(key);
         let before = entries.get(key).map(Arc::as_ref);
         let entry = LogEntry::noted(before, notes, self.clock.now(), self.config.retention);
 
@@ -275,17 +275,17 @@ impl Nflog {
     ///
     /// This is not replicated, since every node does it for itself. It reaches the disk with the entry's next change.
     pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
-        let mut entries = self.entries.near(key);
+        let mut entries = self.entries.lock_shard(key);
         let entry = entries.get_mut(key)?;
         if let Some(smaller) = entry.without_past(now, is_member) {
-            self.hold(key, &smaller);
+            self.update_digest(key, &smaller);
             *entry = Arc::new(smaller);
         }
         Some(Arc::clone(entry))
     }
 
     /// Stores a changed entry, and queues it for disk and peers.
-    fn put(&self, entries: &mut Part, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
+    fn put(&self, entries: &mut Shard, key: &LogKey, entry: LogEntry) -> (Arc<LogEntry>, Durable) {
         let entry = Arc::new(entry);
         let (store_key, value) = change(key, &entry);
 
@@ -298,7 +298,7 @@ impl Nflog {
             self.outbox.push(Kind::Log, &store_key, || bytes.to_vec());
         }
 
-        self.hold(key, &entry);
+        self.update_digest(key, &entry);
         entries.insert(key.clone(), Arc::clone(&entry));
         // Queued under the lock, so that the disk sees changes in the order in which memory did.
         let durable = self.store.write(Table::Log, vec![(store_key, value)]);
@@ -313,31 +313,31 @@ impl Nflog {
         let message = MeshEntry::decode(bytes).map_err(|error| SnapshotError::Decode(error.to_string()))?;
         let (key, read) = wire::read(message)?;
 
-        let mut entries = self.entries.near(&key);
+        let mut entries = self.entries.lock_shard(&key);
         let before = entries.get(&key);
         // Unlike its snapshot file, a running Alertmanager's entry is taken to say only what it lists. An Alertmanager
         // that has just started notifies before it has all alerts of a group, and its "firing" may be stale rather than
         // a new firing.
-        let mut joined = understand(read, None);
+        let mut joined = to_entry(read, None);
 
         // Peers drop old histories at other times, and must not bring back those that this node has dropped.
         let now = self.clock.now();
-        joined.decline_old(now, self.config.retention, before.map(Arc::as_ref));
+        joined.drop_old_from_peer(now, self.config.retention, before.map(Arc::as_ref));
 
         // An entry from a clock that is far ahead would win over all later notifications. Ignoring it causes a
         // duplicate at worst.
         if joined.is_from_the_future(now) {
             return Ok(None);
         }
-        let is_shed = || self.shed_until.lock().covers(&joined);
-        if before.is_none() && (joined.expires_at <= now || is_shed()) {
+        let was_evicted = || self.evicted_until.lock().covers(&joined);
+        if before.is_none() && (joined.expires_at <= now || was_evicted()) {
             return Ok(None);
         }
 
         if let Some(before) = before {
             let theirs = joined.clone();
             joined.join(before);
-            joined.decline_past(before, &theirs, now);
+            joined.drop_surplus_from_peer(before, &theirs, now);
             if joined == **before {
                 return Ok(None);
             }
@@ -346,7 +346,7 @@ impl Nflog {
         let joined = Arc::new(joined);
         let stored = change(&key, &joined);
         self.metrics.nflog_gossip_messages_propagated_total.inc();
-        self.hold(&key, &joined);
+        self.update_digest(&key, &joined);
         entries.insert(key.clone(), joined);
         self.store.write_unwatched(Table::Log, vec![stored]);
 
@@ -432,7 +432,9 @@ impl Nflog {
                 match history.last_status() {
                     LastStatus::Fired(_) | LastStatus::Unsure => logged.is_open = true,
                     LastStatus::Resolved(end) => {
-                        let is_older = |other: &Resolved| (other.period, other.done) < (end.period, end.done);
+                        let is_older = |other: &Resolved| {
+                            (other.firing_number, other.answered_at) < (end.firing_number, end.answered_at)
+                        };
                         if logged.end.as_deref().is_none_or(is_older) {
                             logged.end = Some(Box::new(*end));
                         }
@@ -503,26 +505,26 @@ impl Nflog {
 
 /// The entries, sharded because thousands of groups may be notified at once.
 #[derive(Default)]
-struct Shards([Mutex<Part>; 32]);
+struct Shards([Mutex<Shard>; 32]);
 
-type Part = HashMap<LogKey, Arc<LogEntry>>;
+type Shard = HashMap<LogKey, Arc<LogEntry>>;
 
 impl Shards {
     /// Locks the shard that holds `key`.
-    fn near(&self, key: &LogKey) -> MutexGuard<'_, Part> {
-        let place = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
-        Self::lock(&self.0[place])
+    fn lock_shard(&self, key: &LogKey) -> MutexGuard<'_, Shard> {
+        let index = xxh64(key.group_key.as_bytes(), 0) as usize % self.0.len();
+        Self::lock(&self.0[index])
     }
 
     /// Locks each shard in turn.
-    fn parts(&self) -> impl Iterator<Item = MutexGuard<'_, Part>> {
+    fn parts(&self) -> impl Iterator<Item = MutexGuard<'_, Shard>> {
         self.0.iter().map(Self::lock)
     }
 
     /// Moves the entry of `key` to fresh allocations. The few entries that survive an alert storm are scattered over
     /// the heap, and each keeps a page from being freed.
     fn reallocate(&self, key: &LogKey, names: &mut SharedNames) {
-        let mut entries = self.near(key);
+        let mut entries = self.lock_shard(key);
         if let Some(entry) = entries.remove(key) {
             let key = names.share(LogKey { group_key: Arc::from(&*key.group_key), ..key.clone() });
             entries.insert(key, Arc::new(entry.unshared()));
@@ -536,7 +538,7 @@ impl Shards {
         }
     }
 
-    fn lock(part: &Mutex<Part>) -> MutexGuard<'_, Part> {
+    fn lock(part: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
         part.lock()
     }
 }
@@ -545,7 +547,7 @@ fn bytes_of(key: &LogKey, entry: &LogEntry) -> usize {
     ENTRY_BYTES + key.group_key.len() + entry.histories().len() * HISTORY_BYTES
 }
 
-fn understand(read: Read, before: Option<&LogEntry>) -> LogEntry {
+fn to_entry(read: Read, before: Option<&LogEntry>) -> LogEntry {
     match read {
         Read::Ours(entry) => entry,
         Read::Alertmanager(batch) => LogEntry::from_alertmanager(&batch, before),

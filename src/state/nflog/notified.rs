@@ -76,8 +76,8 @@ fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
     let firings = || list.iter().filter_map(|(_, history)| history.fired.as_ref());
     let ends = || list.iter().filter_map(|(_, history)| history.resolved.as_ref());
 
-    let began_last = ends().map(|end| end.sent).max() > firings().map(|fired| fired.sent).max();
-    let was_answered_last = ends().map(|end| end.done).max() > firings().map(|fired| fired.done).max();
+    let began_last = ends().map(|end| end.requested_at).max() > firings().map(|fired| fired.requested_at).max();
+    let was_answered_last = ends().map(|end| end.answered_at).max() > firings().map(|fired| fired.answered_at).max();
     began_last || was_answered_last
 }
 
@@ -159,30 +159,30 @@ mod tests {
     use super::*;
     use crate::{
         base::clock::Time,
-        state::nflog::{Delivered, End, LogEntry, Writer},
+        state::nflog::{Delivered, End, LogEntry, NodeHash},
     };
 
     #[test]
     fn alerts_notified_together_share_their_history() {
         let at = |seconds| Time::from_timestamp_nanos(seconds * 1_000_000_000);
         let delivered = |now: i64, firing: Vec<_>, resolved: Vec<_>| Delivered {
-            seen: None,
+            prior_entry: None,
             due: at(now),
-            sent: at(now),
-            done: at(now),
+            requested_at: at(now),
+            answered_at: at(now),
             firing,
             resolved,
             receiver_data: None,
             repeat_interval: Duration::from_secs(3600),
         };
         let after = |before: Option<&LogEntry>, delivered| {
-            LogEntry::after(before, &delivered, Writer(1), Duration::from_secs(1))
+            LogEntry::after(before, &delivered, NodeHash(1), Duration::from_secs(1))
         };
         let copies = |entry: &LogEntry| {
             entry.histories().map(|(_, history)| std::ptr::from_ref(history)).collect::<HashSet<*const History>>().len()
         };
         let firing = |alerts: std::ops::Range<u64>| alerts.map(|alert| (AlertHash(alert), 1)).collect();
-        let end = |alert| End { alert: AlertHash(alert), period: 1, explicit: true, ends_at: at(15) };
+        let end = |alert| End { alert: AlertHash(alert), firing_number: 1, explicit: true, ends_at: at(15) };
 
         let first = after(None, delivered(10, firing(0..100), Vec::new()));
         assert_eq!(copies(&first), 1);

@@ -31,7 +31,7 @@ impl LogEntry {
 
     /// Drops the surplus histories that came from a peer, after its entry `theirs` was merged with `mine` into `self`.
     /// Otherwise two nodes would keep sending each other histories that they have dropped.
-    pub fn decline_past(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
+    pub fn drop_surplus_from_peer(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));
             let is_open = |alert| self.history(alert).and_then(History::open_firing).is_some();

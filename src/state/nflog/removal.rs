@@ -15,12 +15,12 @@ use crate::{
 /// peers. Entries with a firing alert have their own time, so that a node which has evicted only resolved entries still
 /// accepts an old firing one.
 #[derive(Debug, Default)]
-pub(super) struct ShedUntil {
+pub(super) struct EvictedUntil {
     closed: Option<Time>,
     open: Option<Time>,
 }
 
-impl ShedUntil {
+impl EvictedUntil {
     pub fn covers(&self, entry: &LogEntry) -> bool {
         let until = if has_open_firing(entry) { self.open } else { self.closed };
         until.is_some_and(|until| entry.last_noted() <= until)
@@ -39,7 +39,7 @@ fn has_open_firing(entry: &LogEntry) -> bool {
 impl Nflog {
     /// Evicts entries that have no `alive` alert, until the remaining such entries take at most `bytes_max`. Entries
     /// without a firing alert are evicted first, and older ones before newer.
-    pub fn shed(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
+    pub fn evict(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
         let mut past = self.all();
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
         past.sort_by_cached_key(|(key, entry)| (Reverse((has_open_firing(entry), entry.last_noted())), key.clone()));
@@ -58,7 +58,7 @@ impl Nflog {
         let leaves_holes = dropped.len() > past.len() / 8;
         for (key, entry) in dropped {
             if self.replace(&key, &entry, None) {
-                self.shed_until.lock().add(&entry);
+                self.evicted_until.lock().add(&entry);
                 self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
             }
         }
@@ -101,19 +101,19 @@ impl Nflog {
     /// Replaces the entry `before` with `after` in memory, in the digest and on disk, or removes it if `after` is
     /// `None`. Returns `false`, and leaves the entry for the next run, if it has changed meanwhile.
     fn replace(&self, key: &LogKey, before: &Arc<LogEntry>, after: Option<LogEntry>) -> bool {
-        let mut entries = self.entries.near(key);
+        let mut entries = self.entries.lock_shard(key);
         if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, before)) {
             return false;
         }
 
         let stored = if let Some(after) = after {
             let stored = change(key, &after);
-            self.hold(key, &after);
+            self.update_digest(key, &after);
             entries.insert(key.clone(), Arc::new(after));
             stored
         } else {
             let name = wire::store_key(key);
-            self.outbox.release(Kind::Log, &name);
+            self.outbox.remove_from_digest(Kind::Log, &name);
             entries.remove(key);
             (name, Value::Deleted)
         };

@@ -18,16 +18,16 @@ use crate::base::{
 impl LogEntry {
     /// Returns when the entry expires after a notification at `answered_at`. An entry with a resolution is kept for
     /// `retention`. For any other, twice the `repeat_interval` is enough.
-    pub(super) fn end_of_life(&self, done: Time, repeat_interval: Duration, retention: Duration) -> Time {
+    pub(super) fn end_of_life(&self, answered_at: Time, repeat_interval: Duration, retention: Duration) -> Time {
         let holds_ends = self.history.iter().any(|(_, history)| history.resolved.is_some());
-        let life = if holds_ends { retention } else { retention.min(repeat_interval.saturating_mul(2)) };
-        done.checked_add_signed(delta(life)).unwrap_or(Time::MAX_UTC)
+        let lifetime = if holds_ends { retention } else { retention.min(repeat_interval.saturating_mul(2)) };
+        answered_at.checked_add_signed(delta(lifetime)).unwrap_or(Time::MAX_UTC)
     }
 
     /// Whether the alert of `history` was firing in the last notification and has not ended since. No node drops such a
     /// history.
     pub(super) fn is_core(&self, history: &History) -> bool {
-        history.open_firing().is_some_and(|fired| self.is_in_last(fired.done))
+        history.open_firing().is_some_and(|fired| self.is_in_last(fired.answered_at))
     }
 
     /// Returns what garbage collection keeps of the entry, or `None` if the whole entry goes. An expired entry stays
@@ -48,7 +48,7 @@ impl LogEntry {
     /// Drops from a peer's entry the histories that are older than `retention`, unless this node's entry `mine` has
     /// them too. Firing alerts stay at any age, unless the entry has expired. It then comes from a node that was
     /// offline, and they may have ended long ago.
-    pub(super) fn decline_old(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
+    pub(super) fn drop_old_from_peer(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let is_current = self.expires_at > now;
 
         self.history.retain(|alert, history| {

@@ -24,23 +24,23 @@ prop_compose! {
     fn a_history()(
         fired in proptest::option::of(a_status()),
         resolved in proptest::option::of((a_status(), any::<bool>(), a_time())),
-        known in proptest::option::of((1..3u64, any::<bool>(), a_time())),
+        latest_end in proptest::option::of((1..3u64, any::<bool>(), a_time())),
         missed in proptest::option::of(a_time()),
     ) -> History {
         History {
-            fired: fired.map(|(sent, done, period, writer, saw)| {
-                Fired { done, period, writer: Writer(writer), sent, saw }
+            fired: fired.map(|(requested_at, answered_at, firing_number, node_hash, saw)| {
+                Fired { answered_at, firing_number, node_hash: NodeHash(node_hash), requested_at, saw }
             }),
-            resolved: resolved.map(|((sent, done, period, writer, saw), explicit, ends_at)| {
-                Resolved { done, period, writer: Writer(writer), explicit, ends_at, sent, saw }
+            resolved: resolved.map(|((requested_at, answered_at, firing_number, node_hash, saw), explicit, ends_at)| {
+                Resolved { answered_at, firing_number, node_hash: NodeHash(node_hash), explicit, ends_at, requested_at, saw }
             }),
-            known: known.map(|(period, explicit, ends_at)| Known { period, explicit, ends_at }),
+            latest_end: latest_end.map(|(firing_number, explicit, ends_at)| LatestEnd { firing_number, explicit, ends_at }),
             missed,
         }
     }
 }
 
-fn a_memory() -> impl Strategy<Value = ReceiverData> {
+fn some_receiver_data() -> impl Strategy<Value = ReceiverData> {
     let value = prop_oneof![
         "[a-c]?".prop_map(ReceiverValue::Text),
         (0..2i64).prop_map(ReceiverValue::Int),
@@ -54,7 +54,7 @@ prop_compose! {
         log_count in 1..4u64,
         notified_at in a_time(),
         expires_at in a_time(),
-        receiver_data in (a_memory(), a_time()),
+        receiver_data in (some_receiver_data(), a_time()),
         history in proptest::collection::vec((0..4u64, a_history()), 0..5),
     ) -> LogEntry {
         let history = history.into_iter().map(|(hash, history)| (AlertHash(hash), history));
@@ -87,7 +87,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_said_of_an_alert_does_not_depend_on_the_others(
+    fn the_joined_history_of_an_alert_does_not_depend_on_other_alerts(
         notified in proptest::collection::vec(a_history(), 1..4),
         mine in proptest::collection::vec(0..4usize, 12),
         theirs in proptest::collection::vec(0..4usize, 12),
@@ -128,17 +128,17 @@ proptest! {
 
     #[test]
     fn a_new_notification_wins_over_all_that_its_node_knew(
-        seen in an_entry(), hash in 0..4u64, fires in any::<bool>(), done in a_time(),
+        prior_entry in an_entry(), hash in 0..4u64, fires in any::<bool>(), answered_at in a_time(),
     ) {
-        let delivered = Delivered { seen: Some(Arc::new(seen.clone())), ..delivered(done, hash, fires) };
-        let after = LogEntry::after(Some(&seen), &delivered, Writer(9), RETENTION);
+        let delivered = Delivered { prior_entry: Some(Arc::new(prior_entry.clone())), ..delivered(answered_at, hash, fires) };
+        let after = LogEntry::after(Some(&prior_entry), &delivered, NodeHash(9), RETENTION);
 
         match after.status(AlertHash(hash)) {
             LastStatus::Fired(_) => prop_assert!(fires),
             LastStatus::Resolved(_) => prop_assert!(!fires),
             other => prop_assert!(false, "{:?}", other),
         }
-        prop_assert_eq!(after.log_count, seen.log_count + 1);
+        prop_assert_eq!(after.log_count, prior_entry.log_count + 1);
     }
 }
 
@@ -146,41 +146,47 @@ fn key() -> LogKey {
     LogKey { group_key: "{}:{a=\"b\"}".into(), receiver: "team".into(), integration: "webhook".into(), index: 1 }
 }
 
-fn end(hash: u64, period: u64, ends_at: Time) -> End {
-    End { alert: AlertHash(hash), period, explicit: true, ends_at }
+fn end(hash: u64, firing_number: u64, ends_at: Time) -> End {
+    End { alert: AlertHash(hash), firing_number, explicit: true, ends_at }
 }
 
-fn delivered(done: Time, hash: u64, fires: bool) -> Delivered {
+fn delivered(answered_at: Time, hash: u64, fires: bool) -> Delivered {
     Delivered {
-        seen: None,
-        due: done,
-        sent: done,
-        done,
+        prior_entry: None,
+        due: answered_at,
+        requested_at: answered_at,
+        answered_at,
         firing: if fires { vec![(AlertHash(hash), 1)] } else { Vec::new() },
-        resolved: if fires { Vec::new() } else { vec![end(hash, 1, done)] },
+        resolved: if fires { Vec::new() } else { vec![end(hash, 1, answered_at)] },
         receiver_data: None,
         repeat_interval: HOUR,
     }
 }
 
-fn fired(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Fired {
-    Fired { done: at(done), period: 1, writer: Writer(writer), sent: at(sent), saw: saw.map(at) }
+fn fired(requested_at: i64, answered_at: i64, node_hash: u64, saw: Option<i64>) -> Fired {
+    Fired {
+        answered_at: at(answered_at),
+        firing_number: 1,
+        node_hash: NodeHash(node_hash),
+        requested_at: at(requested_at),
+        saw: saw.map(at),
+    }
 }
 
-fn resolved(sent: i64, done: i64, writer: u64, saw: Option<i64>) -> Resolved {
+fn resolved(requested_at: i64, answered_at: i64, node_hash: u64, saw: Option<i64>) -> Resolved {
     Resolved {
-        done: at(done),
-        period: 1,
-        writer: Writer(writer),
+        answered_at: at(answered_at),
+        firing_number: 1,
+        node_hash: NodeHash(node_hash),
         explicit: true,
         ends_at: at(0),
-        sent: at(sent),
+        requested_at: at(requested_at),
         saw: saw.map(at),
     }
 }
 
 fn status_of(fired: Fired, resolved: Resolved) -> &'static str {
-    let history = History { fired: Some(fired), resolved: Some(resolved), known: None, missed: None };
+    let history = History { fired: Some(fired), resolved: Some(resolved), latest_end: None, missed: None };
     match history.last_status() {
         LastStatus::None => "none",
         LastStatus::Fired(_) => "fired",
@@ -213,15 +219,17 @@ fn a_late_answer_does_not_hide_newer_notifications() {
             at(0),
             at(0),
             (ReceiverData::new(), at(0)),
-            vec![(AlertHash(1), History { fired, resolved, known: None, missed: None })],
+            vec![(AlertHash(1), History { fired, resolved, latest_end: None, missed: None })],
         )
     };
 
     // Node 1 was paused from 11 to 60. Node 2 notified the end and the next firing.
     let late = says(Some(fired(10, 60, 1, None)), None);
-    let again = Fired { period: 2, ..fired(40, 41, 2, Some(21)) };
+    let again = Fired { firing_number: 2, ..fired(40, 41, 2, Some(21)) };
     let meanwhile = joined(&says(None, Some(resolved(20, 21, 2, None))), &says(Some(again), None));
-    assert!(matches!(joined(&late, &meanwhile).status(AlertHash(1)), LastStatus::Fired(status) if status.period == 2));
+    assert!(
+        matches!(joined(&late, &meanwhile).status(AlertHash(1)), LastStatus::Fired(status) if status.firing_number == 2)
+    );
 }
 
 #[test]
@@ -231,27 +239,31 @@ fn an_alert_hash_is_that_of_the_reference() {
 
 #[test]
 fn a_notification_fills_the_lists_that_alertmanager_reads() {
-    let first = LogEntry::after(None, &delivered(at(10), 7, true), Writer(1), RETENTION);
+    let first = LogEntry::after(None, &delivered(at(10), 7, true), NodeHash(1), RETENTION);
     assert_eq!(first.listed(), (vec![7], vec![]));
 
-    let seen = Some(Arc::new(first.clone()));
-    let second =
-        LogEntry::after(Some(&first), &Delivered { seen, ..delivered(at(20), 7, false) }, Writer(1), RETENTION);
+    let prior_entry = Some(Arc::new(first.clone()));
+    let second = LogEntry::after(
+        Some(&first),
+        &Delivered { prior_entry, ..delivered(at(20), 7, false) },
+        NodeHash(1),
+        RETENTION,
+    );
     assert_eq!((second.listed(), second.notified_at, second.log_count), ((vec![], vec![7]), at(20), 2));
 }
 
 #[test]
 fn an_entry_lives_twice_the_repeat_interval_and_with_a_notified_end_as_long_as_the_retention() {
-    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), NodeHash(1), RETENTION);
     assert_eq!(firing.expires_at, at(2 * 3600));
 
-    let over = LogEntry::after(Some(&firing), &delivered(at(10), 1, false), Writer(1), RETENTION);
+    let over = LogEntry::after(Some(&firing), &delivered(at(10), 1, false), NodeHash(1), RETENTION);
     assert_eq!(over.expires_at, at(10 + 120 * 3600));
 }
 
 #[test]
-fn an_entry_of_an_alert_that_still_exists_outlives_its_time() {
-    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+fn an_expired_entry_is_kept_while_its_firing_alert_exists() {
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), NodeHash(1), RETENTION);
     let late = at(400 * 3600);
     assert_eq!(firing.kept(late, RETENTION, &|_| true), Some(firing.clone()));
     assert_eq!(firing.kept(late, RETENTION, &|_| false), None);
@@ -259,8 +271,8 @@ fn an_entry_of_an_alert_that_still_exists_outlives_its_time() {
 
 #[test]
 fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
-    let firing = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
-    let both = LogEntry::after(Some(&firing), &delivered(at(0), 2, false), Writer(1), RETENTION);
+    let firing = LogEntry::after(None, &delivered(at(0), 1, true), NodeHash(1), RETENTION);
+    let both = LogEntry::after(Some(&firing), &delivered(at(0), 2, false), NodeHash(1), RETENTION);
     let kept = both.kept(at(121 * 3600), RETENTION, &|_| true).unwrap();
     assert_eq!(kept.histories().map(|(hash, _)| hash.0).collect::<Vec<_>>(), [1]);
 }
@@ -268,18 +280,18 @@ fn resolutions_are_dropped_after_the_retention_and_firings_are_not() {
 /// Builds a renewed entry: alert 1 was notified and then muted, 100 others came and went, and alert 2 is in the last
 /// notification.
 fn aged() -> LogEntry {
-    let mut entry = LogEntry::after(None, &delivered(at(0), 1, true), Writer(1), RETENTION);
+    let mut entry = LogEntry::after(None, &delivered(at(0), 1, true), NodeHash(1), RETENTION);
     for hour in 1..=100 {
         let end = delivered(at(hour * 3600), 100 + hour.cast_unsigned(), false);
-        entry = LogEntry::after(Some(&entry), &end, Writer(1), RETENTION);
+        entry = LogEntry::after(Some(&entry), &end, NodeHash(1), RETENTION);
     }
 
-    let entry = LogEntry::after(Some(&entry), &delivered(at(101 * 3600), 2, true), Writer(1), RETENTION);
+    let entry = LogEntry::after(Some(&entry), &delivered(at(101 * 3600), 2, true), NodeHash(1), RETENTION);
     LogEntry::noted(Some(&entry), &[], at(200 * 3600), RETENTION)
 }
 
 #[test]
-fn what_a_node_forgets_by_itself_changes_no_hash() {
+fn dropping_old_histories_changes_no_compared_hash() {
     let whole = aged();
     for now in (102..320).map(|hour| at(hour * 3600)) {
         let kept = whole.kept(now, RETENTION, &|alert| alert.0 <= 2).unwrap();
@@ -294,19 +306,19 @@ fn what_a_node_forgets_by_itself_changes_no_hash() {
 
 #[test]
 fn an_exchange_carries_the_earlier_message_of_the_other_side_of_a_partition() {
-    let later = LogEntry::after(None, &delivered(at(60), 2, false), Writer(2), RETENTION);
+    let later = LogEntry::after(None, &delivered(at(60), 2, false), NodeHash(2), RETENTION);
     for fires in [true, false] {
-        let both = joined(&later, &LogEntry::after(None, &delivered(at(0), 1, fires), Writer(1), RETENTION));
+        let both = joined(&later, &LogEntry::after(None, &delivered(at(0), 1, fires), NodeHash(1), RETENTION));
         assert_ne!(both.exchange_hash(at(9000), RETENTION), later.exchange_hash(at(9000), RETENTION));
     }
 }
 
 #[test]
 fn old_firings_are_taken_from_a_peer_only_while_a_group_renews_them() {
-    let own = LogEntry::after(None, &delivered(at(0), 3, true), Writer(2), RETENTION);
+    let own = LogEntry::after(None, &delivered(at(0), 3, true), NodeHash(2), RETENTION);
     let taken = |hour: i64, mine| {
         let mut theirs = aged();
-        theirs.decline_old(at(hour * 3600), RETENTION, mine);
+        theirs.drop_old_from_peer(at(hour * 3600), RETENTION, mine);
         theirs.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>()
     };
 
@@ -329,32 +341,34 @@ fn batch(timestamp: i64, firing: &[u64], resolved: &[u64]) -> ListedBatch {
 fn an_entry_of_alertmanager_says_what_it_lists() {
     let entry = LogEntry::from_alertmanager(&batch(50, &[1], &[2]), None);
     assert!(
-        matches!(entry.status(AlertHash(1)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD && status.done == at(50))
+        matches!(entry.status(AlertHash(1)), LastStatus::Fired(status) if status.firing_number == LOWEST_FIRING_NUMBER && status.answered_at == at(50))
     );
-    assert!(matches!(entry.status(AlertHash(2)), LastStatus::Resolved(status) if status.period == LOWEST_PERIOD));
+    assert!(
+        matches!(entry.status(AlertHash(2)), LastStatus::Resolved(status) if status.firing_number == LOWEST_FIRING_NUMBER)
+    );
     assert_eq!((entry.listed(), entry.notified_at), ((vec![1], vec![2]), at(50)));
 }
 
 #[test]
-fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
+fn a_newer_entry_of_alertmanager_continues_our_firing_numbers() {
     let mut ours = LogEntry::after(
         None,
         &Delivered { firing: vec![(AlertHash(1), 4)], ..delivered(at(10), 1, true) },
-        Writer(1),
+        NodeHash(1),
         RETENTION,
     );
     ours.join(&LogEntry::after(
         None,
         &Delivered { resolved: vec![end(2, 3, at(9))], ..delivered(at(10), 2, false) },
-        Writer(1),
+        NodeHash(1),
         RETENTION,
     ));
 
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&ours));
     let joined = joined(&ours, &theirs);
     // Alert 1 had firing number 4, and has ended. Alert 2 had ended with number 3, so its new firing gets 4.
-    assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.period == 4));
-    assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.period == 4));
+    assert!(matches!(joined.status(AlertHash(1)), LastStatus::Resolved(status) if status.firing_number == 4));
+    assert!(matches!(joined.status(AlertHash(2)), LastStatus::Fired(status) if status.firing_number == 4));
 
     // The same file read again changes nothing.
     let again = LogEntry::from_alertmanager(&batch(50, &[2], &[1]), Some(&joined));
@@ -362,9 +376,9 @@ fn what_alertmanager_notified_since_is_taken_up_with_our_periods() {
 }
 
 #[test]
-fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
-    let first = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
-    let ours = LogEntry::after(Some(&first), &delivered(at(10), 2, true), Writer(1), RETENTION);
+fn an_alert_missing_from_a_newer_entry_of_alertmanager_has_ended() {
+    let first = LogEntry::after(None, &delivered(at(10), 1, true), NodeHash(1), RETENTION);
+    let ours = LogEntry::after(Some(&first), &delivered(at(10), 2, true), NodeHash(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[2], &[]), Some(&ours));
     assert_eq!(joined(&ours, &theirs).listed(), (vec![2], vec![1]));
 
@@ -375,15 +389,15 @@ fn what_a_newer_batch_of_alertmanager_does_not_list_has_ended() {
 
 #[test]
 fn after_a_notification_without_firing_alerts_none_is_listed_for_alertmanager() {
-    let muted_later = LogEntry::after(None, &delivered(at(10), 1, true), Writer(1), RETENTION);
-    let entry = LogEntry::after(Some(&muted_later), &delivered(at(20), 2, false), Writer(1), RETENTION);
+    let muted_later = LogEntry::after(None, &delivered(at(10), 1, true), NodeHash(1), RETENTION);
+    let entry = LogEntry::after(Some(&muted_later), &delivered(at(20), 2, false), NodeHash(1), RETENTION);
     assert!(entry.is_open());
     assert_eq!(entry.listed(), (vec![], vec![2]));
 }
 
 #[test]
 fn an_old_file_of_alertmanager_changes_no_status() {
-    let ours = LogEntry::after(None, &delivered(at(100), 1, false), Writer(1), RETENTION);
+    let ours = LogEntry::after(None, &delivered(at(100), 1, false), NodeHash(1), RETENTION);
     let theirs = LogEntry::from_alertmanager(&batch(50, &[1], &[]), Some(&ours));
     assert!(matches!(joined(&ours, &theirs).status(AlertHash(1)), LastStatus::Resolved(_)));
 }
@@ -398,15 +412,15 @@ mod on_a_store {
 
     fn open(disk: &MemoryDisk) -> Result<Arc<Nflog>, LoadError> {
         let store = Store::on(Arc::new(disk.clone()), metrics(), WriterMode::Task)?;
-        let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
+        let config = NflogConfig { retention: RETENTION, node_hash: NodeHash(1) };
         Nflog::open(config, store, Outbox::none(), Clock::simulated(at(1000)), metrics())
     }
 
     /// Builds one notification at `answered_at` with an alert for each number in `hashes`.
-    fn of_many(done: i64, hashes: std::ops::Range<u64>, fires: bool) -> Delivered {
-        let each = hashes.map(|hash| delivered(at(done), hash.wrapping_mul(0x9E37_79B9_7F4A_7C15), fires));
+    fn of_many(answered_at: i64, hashes: std::ops::Range<u64>, fires: bool) -> Delivered {
+        let each = hashes.map(|hash| delivered(at(answered_at), hash.wrapping_mul(0x9E37_79B9_7F4A_7C15), fires));
         let (firing, resolved): (Vec<_>, Vec<_>) = each.map(|one| (one.firing, one.resolved)).unzip();
-        Delivered { firing: firing.concat(), resolved: resolved.concat(), ..delivered(at(done), 0, fires) }
+        Delivered { firing: firing.concat(), resolved: resolved.concat(), ..delivered(at(answered_at), 0, fires) }
     }
 
     #[tokio::test(start_paused = true)]
@@ -443,23 +457,23 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_oldest_entries_without_alerts_are_shed() {
+    async fn the_oldest_entries_without_alerts_are_evicted() {
         let log = open(&MemoryDisk::new()).unwrap();
         let key_of = |index| LogKey { index, ..key() };
         let record = |index: u32| log.record(&key_of(index), &delivered(at(index.into()), index.into(), false)).0;
         let entries: Vec<_> = (0..10).map(record).collect();
 
-        log.shed(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
+        log.evict(log.bytes() * 3 / 10, &|alert| alert == AlertHash(0));
         assert_eq!(log.merge(&Nflog::encode(&key_of(5), &entries[5])).unwrap(), None);
         assert_eq!((0..10).filter(|index| log.peek(&key_of(*index)).is_some()).collect::<Vec<_>>(), [0, 7, 8, 9]);
 
-        let older_incident = LogEntry::after(None, &delivered(at(1), 20, true), Writer(2), RETENTION);
+        let older_incident = LogEntry::after(None, &delivered(at(1), 20, true), NodeHash(2), RETENTION);
         let record = Nflog::encode(&key_of(20), &older_incident);
         assert!(log.merge(&record).unwrap().is_some());
-        log.shed(log.bytes() / 5, &|_| false);
+        log.evict(log.bytes() / 5, &|_| false);
         assert_eq!(log.all(), [(key_of(20), Arc::new(older_incident))], "an open entry goes last");
 
-        log.shed(0, &|_| false);
+        log.evict(0, &|_| false);
         assert_eq!(log.merge(&record).unwrap(), None);
     }
 
@@ -476,7 +490,7 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_notified_survives_a_loss_of_power() {
+    async fn a_logged_notification_survives_a_loss_of_power() {
         let disk = MemoryDisk::new();
         let log = open(&disk).unwrap();
         let (entry, durable) = log.record(&key(), &delivered(at(1000), 1, true));
@@ -491,7 +505,7 @@ mod on_a_store {
     async fn a_snapshot_of_alertmanager_is_joined_at_start_and_kept() {
         let disk = MemoryDisk::new();
         let mut file = Vec::new();
-        let entry = LogEntry::after(None, &delivered(at(900), 1, true), Writer(2), RETENTION);
+        let entry = LogEntry::after(None, &delivered(at(900), 1, true), NodeHash(2), RETENTION);
         snapshot::encode(&wire::message(&key(), &entry), &mut Vec::new(), &mut file).unwrap();
         disk.set_file(SNAPSHOT, file);
 
@@ -505,7 +519,7 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_running_alertmanager_ends_no_unlisted_alert_and_begins_no_period() {
+    async fn a_running_alertmanager_ends_no_unlisted_alert_and_raises_no_firing_number() {
         let log = open(&MemoryDisk::new()).unwrap();
         drop(log.record(&key(), &delivered(at(900), 1, true)));
         drop(log.record(&key(), &delivered(at(910), 2, false)));
@@ -516,7 +530,9 @@ mod on_a_store {
 
         let entry = log.peek(&key()).unwrap();
         assert!(matches!(entry.status(AlertHash(1)), LastStatus::Fired(_)));
-        assert!(matches!(entry.status(AlertHash(2)), LastStatus::Fired(status) if status.period == LOWEST_PERIOD));
+        assert!(
+            matches!(entry.status(AlertHash(2)), LastStatus::Fired(status) if status.firing_number == LOWEST_FIRING_NUMBER)
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -560,28 +576,31 @@ mod on_a_store {
 #[test]
 fn a_seen_end_is_noted_once_and_lies_after_the_firing_that_was_notified() {
     let alert = AlertHash(1);
-    let history = |known| History { fired: Some(fired(10, 20, 1, None)), resolved: None, known, missed: None };
-    let entry = |known| LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(alert, history(known))]);
-    let end = |ends_at| End { alert, period: 1, explicit: true, ends_at: at(ends_at) };
-    let noted = |known, ends_at| match entry(known).note_of(end(ends_at)) {
-        Some((_, known)) => Some(known.ends_at),
+    let history =
+        |latest_end| History { fired: Some(fired(10, 20, 1, None)), resolved: None, latest_end, missed: None };
+    let entry =
+        |latest_end| LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(alert, history(latest_end))]);
+    let end = |ends_at| End { alert, firing_number: 1, explicit: true, ends_at: at(ends_at) };
+    let noted = |latest_end, ends_at| match entry(latest_end).note_of(end(ends_at)) {
+        Some((_, latest_end)) => Some(latest_end.ends_at),
         _ => None,
     };
 
     assert_eq!(noted(None, 30), Some(at(30)));
     assert_eq!(noted(None, 5), Some(at(10) + TimeDelta::nanoseconds(1)), "the message was slow");
-    assert_eq!(noted(Some(Known { period: 1, explicit: true, ends_at: at(15) }), 30), None);
+    assert_eq!(noted(Some(LatestEnd { firing_number: 1, explicit: true, ends_at: at(15) }), 30), None);
 }
 
 #[test]
 fn an_end_that_is_older_than_the_firing_that_was_notified_is_not_taken_for_its_end() {
-    let second = Fired { period: 2, ..fired(10, 20, 1, None) };
+    let second = Fired { firing_number: 2, ..fired(10, 20, 1, None) };
     let history = History { fired: Some(second), ..History::default() };
     let entry = LogEntry::new(1, at(20), at(1000), (ReceiverData::new(), at(0)), [(AlertHash(1), history)]);
-    let note = |ends_at| entry.note_of(End { alert: AlertHash(1), period: 1, explicit: true, ends_at: at(ends_at) });
+    let note =
+        |ends_at| entry.note_of(End { alert: AlertHash(1), firing_number: 1, explicit: true, ends_at: at(ends_at) });
 
     assert_eq!(note(5), None);
-    let later = Known { period: 1, explicit: true, ends_at: at(30) };
+    let later = LatestEnd { firing_number: 1, explicit: true, ends_at: at(30) };
     assert_eq!(note(30), Some((AlertHash(1), later)), "nodes may number firings differently");
 }
 
@@ -597,7 +616,7 @@ fn alertmanager_gets_complete_lists_but_no_history_of_old_resolutions() {
     let (_, Read::Alertmanager(batch)) = wire::read(message.clone().unmarked()).unwrap() else { panic!("marked") };
     assert_eq!((batch.firing, batch.resolved), whole.listed());
 
-    let short = understand(wire::read(message).unwrap().1, None);
+    let short = to_entry(wire::read(message).unwrap().1, None);
     assert_eq!(short.histories().map(|(alert, _)| alert.0).collect::<Vec<_>>(), [1, 2, 3]);
     assert_eq!(joined(&whole, &short), whole);
     assert_eq!(Nflog::without_old_resolutions(&record), None);

@@ -11,8 +11,8 @@ use chrono::TimeDelta;
 use prost_types::Timestamp;
 
 use super::{
-    AlertHash, Fired, History, Known, LastStatus, ListedBatch, LogEntry, LogKey, ReceiverData, ReceiverValue, Resolved,
-    Writer, entry::clamp,
+    AlertHash, Fired, History, LastStatus, LatestEnd, ListedBatch, LogEntry, LogKey, NodeHash, ReceiverData,
+    ReceiverValue, Resolved, entry::clamp,
 };
 use crate::base::{
     clock::Time,
@@ -278,28 +278,28 @@ fn history_message(hash: AlertHash, history: &History) -> HistoryMessage {
     HistoryMessage {
         hash: hash.0,
         fired: history.fired.map(|status| FiredMessage {
-            period: status.period,
-            sent: nanos(status.sent),
-            done: nanos(status.done),
-            writer: status.writer.0,
+            period: status.firing_number,
+            sent: nanos(status.requested_at),
+            done: nanos(status.answered_at),
+            writer: status.node_hash.0,
             saw: status.saw.map(nanos),
         }),
         resolved: history.resolved.as_ref().map(|status| {
             Box::new(ResolvedMessage {
-                period: status.period,
-                sent: nanos(status.sent),
-                done: nanos(status.done),
-                writer: status.writer.0,
+                period: status.firing_number,
+                sent: nanos(status.requested_at),
+                done: nanos(status.answered_at),
+                writer: status.node_hash.0,
                 saw: status.saw.map(nanos),
                 explicit: status.explicit,
                 ends_at: Some(from_time(status.ends_at)),
             })
         }),
-        known: history.known.as_ref().map(|known| {
+        known: history.latest_end.as_ref().map(|latest_end| {
             Box::new(KnownMessage {
-                period: known.period,
-                explicit: known.explicit,
-                ends_at: Some(from_time(known.ends_at)),
+                period: latest_end.firing_number,
+                explicit: latest_end.explicit,
+                ends_at: Some(from_time(latest_end.ends_at)),
             })
         }),
         missed: history.missed.map(nanos),
@@ -308,28 +308,28 @@ fn history_message(hash: AlertHash, history: &History) -> HistoryMessage {
 
 fn read_history(message: &HistoryMessage) -> (AlertHash, History) {
     let fired = message.fired.map(|status| Fired {
-        done: time(status.done),
-        period: status.period,
-        writer: Writer(status.writer),
-        sent: time(status.sent),
+        answered_at: time(status.done),
+        firing_number: status.period,
+        node_hash: NodeHash(status.writer),
+        requested_at: time(status.sent),
         saw: status.saw.map(time),
     });
     let resolved = message.resolved.as_deref().map(|status| Resolved {
-        done: time(status.done),
-        period: status.period,
-        writer: Writer(status.writer),
+        answered_at: time(status.done),
+        firing_number: status.period,
+        node_hash: NodeHash(status.writer),
         explicit: status.explicit,
         ends_at: to_time(status.ends_at.as_ref()),
-        sent: time(status.sent),
+        requested_at: time(status.sent),
         saw: status.saw.map(time),
     });
-    let known = message.known.as_deref().map(|known| Known {
-        period: known.period,
-        explicit: known.explicit,
-        ends_at: to_time(known.ends_at.as_ref()),
+    let latest_end = message.known.as_deref().map(|latest_end| LatestEnd {
+        firing_number: latest_end.period,
+        explicit: latest_end.explicit,
+        ends_at: to_time(latest_end.ends_at.as_ref()),
     });
 
-    (AlertHash(message.hash), History { fired, resolved, known, missed: message.missed.map(time) })
+    (AlertHash(message.hash), History { fired, resolved, latest_end, missed: message.missed.map(time) })
 }
 
 impl MeshEntry {
@@ -352,7 +352,7 @@ impl MeshEntry {
         let entry = self.entry.as_mut()?;
         let horizon = to_time(entry.notified_at.as_ref()).checked_sub_signed(RECENT_RESOLUTION)?;
         let is_old = |history: History| match history.last_status() {
-            LastStatus::Resolved(end) => end.done < horizon && history.missed < Some(end.done),
+            LastStatus::Resolved(end) => end.answered_at < horizon && history.missed < Some(end.answered_at),
             LastStatus::None | LastStatus::Fired(_) | LastStatus::Unsure => false,
         };
 

@@ -22,7 +22,7 @@ const NOTED_MAX: usize = 4096;
 const EXPIRED: u64 = 0;
 const FIRING: u64 = 1;
 const ENDED: u64 = 2;
-const ONLY_STORED: u64 = 3;
+const ONLY_ON_DISK: u64 = 3;
 const STATE_COUNT: u64 = 4;
 
 /// The digests of this node's silences, log entries and alerts, which nodes compare to find differences.
@@ -141,7 +141,7 @@ impl Tallies {
 fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
     let key = entry.fingerprint().0;
     let alert = entry.lock();
-    let Alert { ends_at, period, explicit, .. } = *alert;
+    let Alert { ends_at, firing_number, explicit, .. } = *alert;
     let shared_until = shared_until(&alert);
     drop(alert);
 
@@ -154,8 +154,8 @@ fn recount(tally: &mut Tally, entry: &Entry, now: Time) {
     };
 
     // An alert that is only known from disk hashes differently, so that a peer with a confirmed copy sends that copy.
-    let state = if entry.source() == Source::Disk && !explicit { ONLY_STORED } else { state };
-    tally.put(key, Some(period.saturating_mul(STATE_COUNT).saturating_add(state)), recheck_at);
+    let state = if entry.source() == Source::Disk && !explicit { ONLY_ON_DISK } else { state };
+    tally.put(key, Some(firing_number.saturating_mul(STATE_COUNT).saturating_add(state)), recheck_at);
 }
 
 #[cfg(test)]
@@ -171,7 +171,7 @@ mod tests {
         Time::UNIX_EPOCH + TimeDelta::seconds(seconds)
     }
 
-    fn alert(name: u64, now: i64, ends_in: i64, period: u64, random: &Random) -> Alert {
+    fn alert(name: u64, now: i64, ends_in: i64, firing_number: u64, random: &Random) -> Alert {
         let ends_at = (ends_in < 900).then(|| at(now + ends_in));
         Alert {
             labels: [("alertname", name.to_string().as_str())].into_iter().collect(),
@@ -181,7 +181,7 @@ mod tests {
             ends_at,
             updated_at: at(now),
             timeout: ends_at.is_some() && random.next_u64().is_multiple_of(4),
-            period,
+            firing_number,
             accepted_at: at(0),
             explicit: ends_in <= 0,
             zones: Default::default(),
@@ -201,20 +201,20 @@ mod tests {
     }
 
     #[test]
-    fn the_digest_of_alerts_follows_what_changes_and_what_time_changes() {
+    fn the_incremental_digest_of_alerts_equals_a_rebuilt_one() {
         for seed in 0..20 {
             let random = Random::seeded(seed);
             let alerts = alerts();
-            let held = Digests::default();
+            let digests = Digests::default();
             let any = |below: u64| random.next_u64() % below;
-            let mut period = 1;
+            let mut firing_number = 1;
 
             for step in 0..400 {
                 let now = step * 7;
                 let length = i64::try_from(any(1000)).unwrap() - 100;
-                period += u64::from(any(50) == 0);
-                if let Some((entry, _)) = alerts.insert(&alert(any(60), now, length, period, &random), at(now)) {
-                    held.note(entry.fingerprint());
+                firing_number += u64::from(any(50) == 0);
+                if let Some((entry, _)) = alerts.insert(&alert(any(60), now, length, firing_number, &random), at(now)) {
+                    digests.note(entry.fingerprint());
                 }
 
                 // A refresh moves the end without reporting a change.
@@ -227,11 +227,11 @@ mod tests {
 
                 if step % 90 == 0 {
                     for gone in alerts.gc(at(now), &|_| false) {
-                        held.note(gone);
+                        digests.note(gone);
                     }
                 }
                 if step % 3 == 0 {
-                    let followed = held.alerts_digest(&alerts, at(now));
+                    let followed = digests.alerts_digest(&alerts, at(now));
                     assert_eq!(followed, Digests::default().alerts_digest(&alerts, at(now)), "seed {seed}, {now}");
                 }
             }
@@ -240,32 +240,32 @@ mod tests {
 
     #[test]
     fn a_record_counts_until_its_time_is_up() {
-        let held = Digests::default();
-        held.set(Kind::Silence, b"a", 1, at(100));
-        held.set(Kind::Silence, b"b", 1, at(50));
-        held.set(Kind::Silence, b"a", 2, at(200));
+        let digests = Digests::default();
+        digests.set(Kind::Silence, b"a", 1, at(100));
+        digests.set(Kind::Silence, b"b", 1, at(50));
+        digests.set(Kind::Silence, b"a", 2, at(200));
 
         let alone = Digest::of_hashes([(Digest::hash(b"a"), 2)]);
-        assert_ne!(held.digest(Kind::Silence, at(49)), alone);
-        assert_eq!(held.digest(Kind::Silence, at(150)), alone);
-        assert!(held.digest(Kind::Silence, at(200)).is_empty() && held.digest(Kind::Log, at(0)).is_empty());
+        assert_ne!(digests.digest(Kind::Silence, at(49)), alone);
+        assert_eq!(digests.digest(Kind::Silence, at(150)), alone);
+        assert!(digests.digest(Kind::Silence, at(200)).is_empty() && digests.digest(Kind::Log, at(0)).is_empty());
     }
 
     #[test]
     fn too_many_changes_rebuild_the_digest() {
         let alerts = alerts();
-        let held = Digests::default();
+        let digests = Digests::default();
         let random = Random::seeded(1);
-        held.alerts_digest(&alerts, at(0));
+        digests.alerts_digest(&alerts, at(0));
 
         let entries: Vec<Arc<Entry>> = (0..5000)
             .filter_map(|name| alerts.insert(&alert(name, 0, 500, 1, &random), at(0)).map(|(entry, _)| entry))
             .collect();
         for entry in &entries {
-            held.note(entry.fingerprint());
+            digests.note(entry.fingerprint());
         }
 
-        assert!(held.tallies().alerts.is_none());
-        assert_eq!(held.alerts_lacking(&alerts, at(1), &Digest::default()).len(), 5000);
+        assert!(digests.tallies().alerts.is_none());
+        assert_eq!(digests.alerts_lacking(&alerts, at(1), &Digest::default()).len(), 5000);
     }
 }

@@ -52,7 +52,7 @@ struct Queue {
     waiting: Mutex<Waiting>,
     filled: Notify,
     limit: usize,
-    held: Digests,
+    digests: Digests,
 }
 
 #[derive(Default)]
@@ -90,38 +90,38 @@ impl Outbox {
 
     /// Updates the digest of `kind` for a silence or log entry that has changed here or on a peer. `state` returns the
     /// record's key and a hash of its content. The record is part of the digest until `until`.
-    pub fn hold<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
+    pub fn update_digest<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
         if let Some(queue) = &self.0 {
             let (key, content) = state();
-            queue.held.set(kind, key.as_ref(), content, until);
+            queue.digests.set(kind, key.as_ref(), content, until);
         }
     }
 
     /// Takes a silence or log entry out of the digest.
-    pub fn release(&self, kind: Kind, key: &[u8]) {
-        if let Some(held) = self.held() {
-            held.remove(kind, key);
+    pub fn remove_from_digest(&self, kind: Kind, key: &[u8]) {
+        if let Some(digests) = self.digests() {
+            digests.remove(kind, key);
         }
     }
 
     /// Removes expired records from the digests. Comparing digests does that too, but a node without peers never
     /// compares.
     pub fn expire(&self, now: Time) {
-        if let Some(held) = self.held() {
-            held.expire(now);
+        if let Some(digests) = self.digests() {
+            digests.expire(now);
         }
     }
 
     /// Notes that `alert` was changed, merged or removed, so that the digest of alerts is updated before its next use.
     pub fn note(&self, alert: Fingerprint) {
         if let Some(queue) = &self.0 {
-            queue.held.note(alert);
+            queue.digests.note(alert);
         }
     }
 
     /// Returns the digests of this node's records, or `None` without clustering.
-    pub(crate) fn held(&self) -> Option<&Digests> {
-        self.0.as_ref().map(|queue| &queue.held)
+    pub(crate) fn digests(&self) -> Option<&Digests> {
+        self.0.as_ref().map(|queue| &queue.digests)
     }
 
     /// Takes up to `max` changes, oldest first. Also returns whether any were dropped since the last call.

@@ -61,14 +61,14 @@ fn key(number: u64) -> Box<[u8]> {
 
 /// Writes alerts to disk, and queues their changes for the peers. Writes are queued and never block.
 #[derive(Clone)]
-pub struct AlertKeeper {
+pub struct AlertPersister {
     store: Store,
     outbox: Outbox,
     numbers: Arc<Mutex<Keys>>,
     alerts: Weak<Alerts>,
 }
 
-impl AlertKeeper {
+impl AlertPersister {
     /// Loads the alerts from disk into `alerts`. Those that no longer matter, or do not fit the memory budget, are
     /// deleted.
     ///
@@ -81,14 +81,14 @@ impl AlertKeeper {
         nflog: &Nflog,
         now: Time,
     ) -> Result<Self, OpenError> {
-        let keeper = AlertKeeper { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
-        keeper.restore(alerts, nflog, now)?;
+        let persister = AlertPersister { store, outbox, numbers: Arc::default(), alerts: Arc::downgrade(alerts) };
+        persister.restore(alerts, nflog, now)?;
 
         // Set the source only after the alerts are loaded, because a damaged database is rebuilt as soon as every table
         // has a source.
         let source = Arc::downgrade(alerts);
-        let numbers = Arc::clone(&keeper.numbers);
-        keeper.store.set_source(
+        let numbers = Arc::clone(&persister.numbers);
+        persister.store.set_source(
             Table::Alerts,
             Box::new(move || {
                 let entries = source.upgrade().map_or_else(Vec::new, |alerts| alerts.snapshot());
@@ -96,7 +96,7 @@ impl AlertKeeper {
                 entries.iter().map(|entry| keys.record(entry)).collect()
             }),
         );
-        Ok(keeper)
+        Ok(persister)
     }
 
     pub(crate) fn outbox(&self) -> &Outbox {
@@ -115,14 +115,14 @@ impl AlertKeeper {
         for entry in changed(Change::is_news) {
             self.outbox.push_alert(entry);
         }
-        self.write(changed(Change::is_stored));
+        self.write(changed(Change::needs_disk_write));
     }
 
     /// Updates the digest after a peer's record has changed `entry`, and writes the alert to disk if `change` requires
     /// it.
     pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
         self.outbox.note(entry.fingerprint());
-        if change.is_stored() {
+        if change.needs_disk_write() {
             self.write(std::iter::once(entry));
         }
     }
@@ -259,7 +259,7 @@ mod tests {
         },
         state::{
             alert_store::AlertsConfig,
-            nflog::{Delivered, End, LogKey, NflogConfig, Writer},
+            nflog::{Delivered, End, LogKey, NflogConfig, NodeHash},
             replication::wire::tests::{alert, at},
         },
     };
@@ -270,7 +270,7 @@ mod tests {
         store: Store,
         nflog: Arc<Nflog>,
         alerts: Arc<Alerts>,
-        keeper: AlertKeeper,
+        persister: AlertPersister,
     }
 
     fn start(disk: &MemoryDisk, now: i64) -> Node {
@@ -280,21 +280,21 @@ mod tests {
     fn start_within(memory_max: usize, disk: &MemoryDisk, now: i64) -> Node {
         let metrics: Arc<Metrics> = testing::metrics();
         let store = Store::on(Arc::new(disk.clone()), Arc::clone(&metrics), WriterMode::Task).unwrap();
-        let config = NflogConfig { retention: RETENTION, writer: Writer(1) };
+        let config = NflogConfig { retention: RETENTION, node_hash: NodeHash(1) };
         let nflog = Nflog::open(config, store.clone(), Outbox::none(), Clock::simulated(at(now)), metrics).unwrap();
 
         let alerts = Arc::new(Alerts::new(
             AlertsConfig { per_alertname_limit: 0, memory_max, retention: RETENTION },
             &Clock::simulated(at(now)),
         ));
-        let keeper = AlertKeeper::open(store.clone(), Outbox::none(), &alerts, &nflog, at(now)).unwrap();
-        Node { store, nflog, alerts, keeper }
+        let persister = AlertPersister::open(store.clone(), Outbox::none(), &alerts, &nflog, at(now)).unwrap();
+        Node { store, nflog, alerts, persister }
     }
 
     impl Node {
         fn insert(&self, alert: &Alert) -> Arc<Entry> {
             let (entry, change) = self.alerts.insert(alert, at(0)).unwrap();
-            self.keeper.persist_changes(&[(Arc::clone(&entry), change)]);
+            self.persister.persist_changes(&[(Arc::clone(&entry), change)]);
             entry
         }
 
@@ -317,11 +317,11 @@ mod tests {
         node.store.flush().await.unwrap();
 
         // The alert is still in the alert store, so it stays on disk.
-        node.keeper.remove(&[gone.fingerprint()]);
+        node.persister.remove(&[gone.fingerprint()]);
         assert_eq!(start(&disk, 10).states(10).len(), 2);
 
         node.alerts.gc(at(5000), &|entry| entry.fingerprint() != gone.fingerprint());
-        node.keeper.remove(&[gone.fingerprint()]);
+        node.persister.remove(&[gone.fingerprint()]);
         node.store.flush().await.unwrap();
 
         disk.lose_power(|| false);
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_start_drops_what_expired_long_ago_and_what_has_no_room() {
+    async fn a_start_drops_alerts_that_expired_long_ago_or_exceed_the_budget() {
         let disk = MemoryDisk::new();
         let day = 86_400;
         let node = start(&disk, 10);
@@ -358,12 +358,12 @@ mod tests {
 
     /// Logs a notification at time 60 that the alert's first firing expired at 50.
     async fn notify_end(node: &Node, alert: &Entry) {
-        let end = End { alert: AlertHash::of(alert.labels()), period: 1, explicit: false, ends_at: at(50) };
+        let end = End { alert: AlertHash::of(alert.labels()), firing_number: 1, explicit: false, ends_at: at(50) };
         let notification = Delivered {
-            seen: None,
+            prior_entry: None,
             due: at(60),
-            sent: at(60),
-            done: at(60),
+            requested_at: at(60),
+            answered_at: at(60),
             firing: Vec::new(),
             resolved: vec![end],
             receiver_data: None,
@@ -389,14 +389,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_notified_end_does_not_end_a_later_firing_with_the_same_period() {
+    async fn a_notified_end_does_not_end_a_later_firing_with_the_same_number() {
         let disk = MemoryDisk::new();
         let node = start(&disk, 70);
         let again = node.insert(&alert("again", 110));
         notify_end(&node, &again).await;
 
         again.lock().accepted_at = at(70);
-        node.keeper.persist_all(&node.alerts.snapshot());
+        node.persister.persist_all(&node.alerts.snapshot());
         node.store.flush().await.unwrap();
         drop(node);
         assert_eq!(start(&disk, 120).states(121), [("again".to_owned(), false)]);
@@ -409,7 +409,7 @@ mod tests {
         let entry = node.insert(&alert("a", 50));
         entry.lock().ends_at = Some(at(5000));
 
-        node.keeper.persist_all(&node.alerts.snapshot());
+        node.persister.persist_all(&node.alerts.snapshot());
         node.store.close().await.unwrap();
         drop(node);
         assert_eq!(start(&disk, 100).alerts.snapshot()[0].alert().ends_at, Some(at(5000)));

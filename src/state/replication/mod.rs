@@ -27,7 +27,7 @@ use crate::{
     cluster::{Digest, Missing, Scope},
 };
 
-pub use keeper::{AlertKeeper, STORED_END_AGE_MAX};
+pub use keeper::{AlertPersister, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 
 /// The maximum size in bytes of an alert's annotations up to which peers get all of them.
@@ -39,7 +39,7 @@ const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 #[derive(Clone, Debug)]
 pub enum Merged {
     /// Nothing changed.
-    Known,
+    Unchanged,
     /// A silence changed.
     Silence,
     /// The log entry with this key changed.
@@ -49,7 +49,7 @@ pub enum Merged {
     Alert(Arc<Entry>, Change, Alert),
     /// The record was ignored, because it is an unknown firing from a node with a different configuration. A receiver
     /// of the same name may be somebody else there.
-    Foreign,
+    ConfigMismatch,
 }
 
 /// This node's copy of the replicated state. It merges the peers' records, and supplies records and digests to them.
@@ -57,7 +57,7 @@ pub struct Replica {
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
     pub alerts: Arc<Alerts>,
-    pub keeper: AlertKeeper,
+    pub persister: AlertPersister,
     pub config_hash: Arc<ConfigHashes>,
 }
 
@@ -99,10 +99,10 @@ impl Replica {
         now: Time,
         is_in_group: impl Fn(&Entry) -> bool,
     ) -> Result<Merged, SnapshotError> {
-        let silence = |changed| if changed { Merged::Silence } else { Merged::Known };
+        let silence = |changed| if changed { Merged::Silence } else { Merged::Unchanged };
         match kind {
             Kind::Silence => self.silences.merge(bytes).map(silence),
-            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Known, Merged::Log)),
+            Kind::Log => self.nflog.merge(bytes).map(|key| key.map_or(Merged::Unchanged, Merged::Log)),
             Kind::Alert => self.merge_alert(bytes, now, is_in_group),
         }
     }
@@ -118,19 +118,19 @@ impl Replica {
 
         // Nodes garbage-collect resolved alerts at different times, and a peer's copy must not bring one back.
         if own.is_none() && shared_until(&alert) < now {
-            return Ok(Merged::Known);
+            return Ok(Merged::Unchanged);
         }
 
         // Older releases do not say which configuration they have.
         let has_same_config = [0, self.config_hash.text()].contains(&origin.text_hash)
             || origin.content_hash == self.config_hash.content();
-        let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.period < alert.period;
+        let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.firing_number < alert.firing_number;
         // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
         if !has_same_config && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
-            return Ok(Merged::Foreign);
+            return Ok(Merged::ConfigMismatch);
         }
 
-        Ok(self.insert(alert, origin.is_stored, now))
+        Ok(self.insert(alert, origin.only_on_disk, now))
     }
 
     /// Merges a peer's resolved alert, however long ago it ended. The caller must know that a peer with the same
@@ -138,19 +138,20 @@ impl Replica {
     ///
     /// # Errors
     /// `bytes` is not a valid record of an alert.
-    pub fn merge_owed_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
+    pub fn merge_undelivered_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
         let (alert, origin) = decode_shared(bytes)?;
-        Ok(self.insert(alert, origin.is_stored, now))
+        Ok(self.insert(alert, origin.only_on_disk, now))
     }
 
-    fn insert(&self, alert: Alert, is_stored: bool, now: Time) -> Merged {
+    fn insert(&self, alert: Alert, only_on_disk: bool, now: Time) -> Merged {
         // A node whose clock is far ahead takes every post for a resolution.
         if alert.updated_at - now > CLOCK_WRONG {
-            return Merged::Known;
+            return Merged::Unchanged;
         }
 
-        let merged = if is_stored { self.alerts.insert_stored(&alert, now) } else { self.alerts.insert(&alert, now) };
-        merged.map_or(Merged::Known, |(entry, change)| Merged::Alert(entry, change, alert))
+        let merged =
+            if only_on_disk { self.alerts.insert_only_on_disk(&alert, now) } else { self.alerts.insert(&alert, now) };
+        merged.map_or(Merged::Unchanged, |(entry, change)| Merged::Alert(entry, change, alert))
     }
 
     /// Encodes an alert for the peers. If its annotations are too large, the long ones are left out.
@@ -165,7 +166,7 @@ impl Replica {
         let origin = Origin {
             text_hash: self.config_hash.text(),
             content_hash: self.config_hash.content(),
-            is_stored: entry.source() == Source::Disk,
+            only_on_disk: entry.source() == Source::Disk,
         };
         encode_shared(&alert, origin)
     }
@@ -173,12 +174,12 @@ impl Replica {
     /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
     #[must_use]
     pub fn digest(&self, kind: Kind, scope: Scope, now: Time) -> Digest {
-        let Some(held) = self.keeper.outbox().held() else { return Digest::default() };
+        let Some(digests) = self.persister.outbox().digests() else { return Digest::default() };
         match (kind, scope) {
-            (Kind::Silence, _) | (Kind::Log, Scope::Core) => held.digest(kind, now),
+            (Kind::Silence, _) | (Kind::Log, Scope::Core) => digests.digest(kind, now),
             (Kind::Log, Scope::Kept) => self.log_digest(now, |entry| self.nflog.exchange_hash(entry, now)),
             (Kind::Log, Scope::Whole) => self.log_digest(now, LogEntry::content_hash),
-            (Kind::Alert, _) => held.alerts_digest(&self.alerts, now),
+            (Kind::Alert, _) => digests.alerts_digest(&self.alerts, now),
         }
     }
 
@@ -189,7 +190,7 @@ impl Replica {
     /// Returns the number of keys in the digests that are compared with peers, expired ones included.
     #[must_use]
     pub fn digest_keys(&self) -> usize {
-        self.keeper.outbox().held().map_or(0, |held| held.keys())
+        self.persister.outbox().digests().map_or(0, |digests| digests.keys())
     }
 
     /// Returns the records of `kind` that a peer with the digest `theirs` may lack. They are encoded lazily, by the
@@ -216,8 +217,9 @@ impl Replica {
                 Box::new(records.map(Bytes::from))
             }
             Kind::Alert => {
-                let held = self.keeper.outbox().held();
-                let lacking = held.map(|held| held.alerts_lacking(&self.alerts, now, theirs)).unwrap_or_default();
+                let digests = self.persister.outbox().digests();
+                let lacking =
+                    digests.map(|digests| digests.alerts_lacking(&self.alerts, now, theirs)).unwrap_or_default();
                 let entries = lacking.into_iter().filter_map(|key| self.alerts.get(Fingerprint(key)));
                 Box::new(entries.map(|entry| self.share(&entry).into()))
             }

@@ -68,7 +68,7 @@ pub(super) struct Origin {
     pub text_hash: u64,
     pub content_hash: u64,
     /// Whether the sending node knows the alert only from disk, and so cannot confirm it.
-    pub is_stored: bool,
+    pub only_on_disk: bool,
 }
 
 impl AlertMessage {
@@ -85,7 +85,7 @@ impl AlertMessage {
             ends_at: alert.ends_at.map(from_time),
             updated_at: Some(from_time(alert.updated_at)),
             timeout: alert.timeout,
-            period: alert.period,
+            period: alert.firing_number,
             accepted_at: Some(from_time(alert.accepted_at)),
             explicit: alert.explicit,
             newest_start: bounds.and_then(|bounds| bounds.newest_start).map(from_time),
@@ -116,8 +116,8 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
 
-    let Origin { text_hash: config_hash, content_hash, is_stored } = origin;
-    let message = AlertMessage { config_hash, content_hash, is_stored, ..REUSED.take().refilled(alert) };
+    let Origin { text_hash: config_hash, content_hash, only_on_disk } = origin;
+    let message = AlertMessage { config_hash, content_hash, is_stored: only_on_disk, ..REUSED.take().refilled(alert) };
     let start = out.len();
     message.encode_raw(out);
 
@@ -170,7 +170,7 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
         ends_at: message.ends_at.as_ref().map(|at| to_time(Some(at))),
         updated_at: to_time(message.updated_at.as_ref()),
         timeout: message.timeout,
-        period: message.period.max(1),
+        firing_number: message.period.max(1),
         accepted_at: to_time(message.accepted_at.as_ref()),
         explicit: message.explicit,
         zones: Zones { start: zone(message.start_zone), end: zone(message.end_zone) },
@@ -179,7 +179,7 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
     alert.normalize_bounds();
 
     let origin =
-        Origin { text_hash: message.config_hash, content_hash: message.content_hash, is_stored: message.is_stored };
+        Origin { text_hash: message.config_hash, content_hash: message.content_hash, only_on_disk: message.is_stored };
     Ok((alert, origin))
 }
 
@@ -221,7 +221,7 @@ pub(super) mod tests {
             ends_at: Some(at(ends_at)),
             updated_at: at(0),
             timeout: false,
-            period: 1,
+            firing_number: 1,
             accepted_at: at(0),
             explicit: false,
             zones: Default::default(),
@@ -235,7 +235,7 @@ pub(super) mod tests {
             annotations in proptest::collection::btree_map("[a-c]{1,2}", ".{0,9}", 0..3),
             url in "[a-z]{0,5}",
             times in proptest::array::uniform4(-70_000_000_000i64..250_000_000_000i64),
-            open in any::<bool>(), timeout in any::<bool>(), explicit in any::<bool>(), period in 1..u64::MAX,
+            open in any::<bool>(), timeout in any::<bool>(), explicit in any::<bool>(), firing_number in 1..u64::MAX,
             bounds in proptest::array::uniform3(proptest::option::of(-70_000_000_000i64..250_000_000_000i64)),
         ) -> Alert {
             let time = |seconds| Time::from_timestamp(seconds, 123_456_789).unwrap();
@@ -253,7 +253,7 @@ pub(super) mod tests {
                 ends_at: (!open).then(|| time(times[1])),
                 updated_at: time(times[2]),
                 timeout,
-                period,
+                firing_number,
                 accepted_at: time(times[3]),
                 explicit,
                 zones: Zones { start: Zone((times[0] % 1440) as i16), end: Zone::LOCAL },
@@ -304,7 +304,7 @@ pub(super) mod tests {
             generator_url: "/graph".into(),
             updated_at: at(1) + TimeDelta::nanoseconds(5),
             accepted_at: at(2),
-            period: 300,
+            firing_number: 300,
             timeout: true,
             explicit: true,
             bounds: Bounds::boxed(bounds),

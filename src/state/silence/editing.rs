@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use super::{
     Act, Draft, ExpireError, InvalidSilence, NotDurable, SetError, Silence, SilenceChange, SilenceId, Silences, State,
     User, change, is_news,
-    ledger::Ledger,
+    ledger::SilenceTable,
     model::{self, Checked, Refusal},
     renewal::{self, Recurrence},
     wire,
@@ -56,14 +56,14 @@ impl Silences {
         is_scheduled: bool,
         now: Time,
     ) -> Result<(SilenceId, Durable), SetError> {
-        let (mut ledger, now) = self.ledger_at(now);
+        let (mut table, now) = self.table_at(now);
         if is_scheduled {
             // If the schedule's window has already begun, only the rest of it is silenced.
             checked.starts_at = checked.starts_at.max(now);
         }
 
         let old = match checked.id.as_deref() {
-            Some(id) => Some(Arc::clone(ledger.get(id).ok_or(SetError::NotFound)?)),
+            Some(id) => Some(Arc::clone(table.get(id).ok_or(SetError::NotFound)?)),
             None => None,
         };
         let old = old.filter(|old| old.state(now) != State::Expired);
@@ -83,7 +83,7 @@ impl Silences {
         match old {
             Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, name, now)?),
             old => {
-                let made = self.made(checked, &ledger, now)?;
+                let made = self.made(checked, &table, now)?;
                 let made = made.signed(name, if old.is_some() { Act::Edited } else { Act::Created });
                 if let Some(old) = old {
                     changed.push(self.ended(&old, name, now));
@@ -96,13 +96,13 @@ impl Silences {
 
         let Some(posted) = changed.pop() else { return Err(SetError::NotFound) };
         let id = posted.id.clone();
-        match self.recur(&posted, &ledger, now) {
+        match self.recur(&posted, &table, now) {
             Some(records) => changed.extend(records),
             None => changed.push(posted),
         }
 
         self.pass_on(&changed);
-        let durable = self.commit(&mut ledger, changed, now);
+        let durable = self.commit(&mut table, changed, now);
         Ok((id, durable))
     }
 
@@ -129,8 +129,8 @@ impl Silences {
         Ok(edited)
     }
 
-    fn made(&self, checked: Checked, ledger: &Ledger, now: Time) -> Result<Silence, SetError> {
-        let count = ledger.len();
+    fn made(&self, checked: Checked, table: &SilenceTable, now: Time) -> Result<Silence, SetError> {
+        let count = table.len();
         let limit = self.config.count_max;
         if limit > 0 && count >= limit {
             return Err(SetError::TooMany { count, limit });
@@ -147,7 +147,7 @@ impl Silences {
             comment: checked.comment,
             annotations: checked.annotations,
             update: None,
-            foreign: None,
+            preserved: None,
             may_acknowledge: self.config.acknowledgements,
         };
 
@@ -200,15 +200,15 @@ impl Silences {
     }
 
     /// Applies changes and queues them for the disk. Called under the lock, to keep their order.
-    pub(super) fn commit(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) -> Durable {
+    pub(super) fn commit(&self, table: &mut SilenceTable, changed: Vec<Silence>, now: Time) -> Durable {
         let mut changes = Changes::with_capacity(changed.len());
         for silence in changed {
             changes.push(change(&silence));
-            self.hold(&silence);
-            ledger.put(self.adopted(silence), now);
+            self.update_digest(&silence);
+            table.put(self.adopted(silence), now);
         }
 
-        self.note_sizes(ledger);
+        self.note_sizes(table);
         self.store.write(Table::Silences, changes)
     }
 
@@ -219,8 +219,8 @@ impl Silences {
     /// There is no such silence, `user` may not end it, or the write fails.
     pub async fn expire(&self, id: &str, user: &User) -> Result<(), ExpireError> {
         let (id, durable) = {
-            let (mut ledger, now) = self.ledger_at(self.clock.now());
-            let old = Arc::clone(ledger.get(id).ok_or(ExpireError::NotFound)?);
+            let (mut table, now) = self.table_at(self.clock.now());
+            let old = Arc::clone(table.get(id).ok_or(ExpireError::NotFound)?);
             user.may_change(&old)?;
             if old.state(now) == State::Expired {
                 return Ok(());
@@ -230,7 +230,7 @@ impl Silences {
             let id = ended.id.clone();
             let changed = vec![ended];
             self.pass_on(&changed);
-            (id, self.commit(&mut ledger, changed, now))
+            (id, self.commit(&mut table, changed, now))
         };
 
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
@@ -243,33 +243,33 @@ impl Silences {
     /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
     /// called, and a newer change wins.
     pub fn renew(&self, now: Time, firing: impl FnOnce() -> Vec<Labels>) {
-        let renewable = self.ledger().renewable();
+        let renewable = self.table().renewable();
         if renewable.is_empty() {
             return;
         }
 
         let mut changed = renewal::extensions(&renewable, firing, self.config.retention, now);
-        let (mut ledger, now) = self.ledger_at(now);
-        changed.retain(|extended| is_news(extended, &ledger, now));
-        self.commit_renewed(&mut ledger, changed, now);
+        let (mut table, now) = self.table_at(now);
+        changed.retain(|extended| is_news(extended, &table, now));
+        self.commit_renewed(&mut table, changed, now);
 
-        for silence in ledger.renewable() {
-            let records = self.recur(&silence, &ledger, now).unwrap_or_default();
-            self.commit_renewed(&mut ledger, records, now);
+        for silence in table.renewable() {
+            let records = self.recur(&silence, &table, now).unwrap_or_default();
+            self.commit_renewed(&mut table, records, now);
         }
     }
 
-    pub(super) fn commit_renewed(&self, ledger: &mut Ledger, changed: Vec<Silence>, now: Time) {
+    pub(super) fn commit_renewed(&self, table: &mut SilenceTable, changed: Vec<Silence>, now: Time) {
         if !changed.is_empty() {
             self.pass_on(&changed);
-            drop(self.commit(ledger, changed, now));
+            drop(self.commit(table, changed, now));
         }
     }
 
     /// If `silence` is recurring and has begun, returns the silence for the next window and the current one as an
     /// ordinary silence. The next one comes first, because a peer that got only the other could not continue the
     /// series.
-    fn recur(&self, silence: &Silence, ledger: &Ledger, now: Time) -> Option<Vec<Silence>> {
+    fn recur(&self, silence: &Silence, table: &SilenceTable, now: Time) -> Option<Vec<Silence>> {
         let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
         if next.is_none() {
             tracing::warn!(
@@ -279,7 +279,7 @@ impl Silences {
             );
         }
 
-        let next = next.filter(|next| is_news(next, ledger, now));
+        let next = next.filter(|next| is_news(next, table, now));
         if let Some(next) = &next {
             self.log(next, "created", None);
         }

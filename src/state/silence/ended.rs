@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use chrono::TimeDelta;
 
 use super::{
-    index::{Index, Places, Slot},
+    index::{Index, IndexKeys, Slot},
     model::Silence,
 };
 use crate::{alert::Labels, base::clock::Time};
@@ -18,40 +18,40 @@ pub const END_KEPT_FOR: TimeDelta = TimeDelta::hours(1);
 pub(super) struct Ended {
     index: Index,
     /// The index keys of each silence, ordered by its end.
-    places: BTreeMap<(Time, Slot), Places>,
+    keys: BTreeMap<(Time, Slot), IndexKeys>,
 }
 
 impl Ended {
     pub fn is_empty(&self) -> bool {
-        self.places.is_empty()
+        self.keys.is_empty()
     }
 
     /// Returns when the most recently ended silence ended, or `None` if there is none.
     pub fn latest(&self) -> Option<Time> {
-        self.places.last_key_value().map(|((end, _), _)| *end)
+        self.keys.last_key_value().map(|((end, _), _)| *end)
     }
 
     /// Adds a silence that has ended, unless it ended too long before `now`.
     pub fn insert(&mut self, slot: Slot, silence: &Silence, now: Time) {
         if silence.is_usable() && silence.ends_at >= now - END_KEPT_FOR {
-            let places = self.index.insert(slot, silence);
-            self.places.insert((silence.ends_at, slot), places);
+            let keys = self.index.insert(slot, silence);
+            self.keys.insert((silence.ends_at, slot), keys);
         }
     }
 
     pub fn remove(&mut self, slot: Slot, silence: &Silence) {
-        if let Some(places) = self.places.remove(&(silence.ends_at, slot)) {
-            self.index.remove(slot, &places);
+        if let Some(keys) = self.keys.remove(&(silence.ends_at, slot)) {
+            self.index.remove(slot, &keys);
         }
     }
 
     /// Drops the silences that ended more than an hour before `now`.
     pub fn drop_old(&mut self, now: Time) {
-        while let Some(first) = self.places.first_entry()
+        while let Some(first) = self.keys.first_entry()
             && first.key().0 < now - END_KEPT_FOR
         {
-            let ((_, slot), places) = first.remove_entry();
-            self.index.remove(slot, &places);
+            let ((_, slot), keys) = first.remove_entry();
+            self.index.remove(slot, &keys);
         }
     }
 

@@ -23,11 +23,11 @@ const LITERALS_MAX: usize = 64;
 
 /// The maximum length in bytes of an indexed prefix. Longer ones are truncated, because each length in use costs every
 /// alert a lookup.
-const START_MAX: usize = 32;
+const PREFIX_BYTES_MAX: usize = 32;
 
 /// The penalty, in index entries, for indexing a silence by a prefix rather than a whole value. Prefixes cost every
 /// alert extra lookups.
-const START_COST: usize = 8;
+const PREFIX_COST: usize = 8;
 
 /// A hasher that returns its input, because the index keys are hashes already.
 #[derive(Default)]
@@ -49,59 +49,59 @@ impl Hasher for Identity {
 pub(super) struct Index {
     /// The silences by the hash of a label's name and value, each list sorted by slot. Collisions are harmless, since
     /// every candidate is matched.
-    filed: ByHash<Vec<Filed>>,
+    by_value: ByHash<Vec<IndexEntry>>,
     /// The silences by the hash of a label's name and a prefix of its value.
-    begun: ByHash<Begun>,
+    by_prefix: ByHash<PrefixBucket>,
     /// For the hash of each label name, the prefix lengths in use, each with its number of keys.
     lengths: ByHash<BTreeMap<usize, usize>>,
     /// The silences that have no indexable matcher, sorted by slot. They are candidates for every alert.
-    unfiled: Vec<Filed>,
+    unindexed: Vec<IndexEntry>,
     size: usize,
 }
 
 type ByHash<T> = HashMap<u64, T, BuildHasherDefault<Identity>>;
 
-struct Begun {
-    start: Start,
-    silences: Vec<Filed>,
+struct PrefixBucket {
+    prefix: Prefix,
+    silences: Vec<IndexEntry>,
 }
 
 /// A prefix of a label's value.
 #[derive(Clone, Copy)]
-struct Start {
+struct Prefix {
     name: u64,
     length: usize,
-    place: u64,
+    key: u64,
 }
 
-impl Start {
-    fn of(name: &str, start: &str) -> Self {
-        let start = start.as_bytes();
-        let start = start.get(..START_MAX).unwrap_or(start);
+impl Prefix {
+    fn of(name: &str, prefix: &str) -> Self {
+        let prefix = prefix.as_bytes();
+        let prefix = prefix.get(..PREFIX_BYTES_MAX).unwrap_or(prefix);
         let name = xxh64(name.as_bytes(), 0);
-        Start { name, length: start.len(), place: place_of_start(name, start) }
+        Prefix { name, length: prefix.len(), key: prefix_key(name, prefix) }
     }
 }
 
 /// The keys under which a matcher set can be indexed.
-enum Place {
+enum MatcherKeys {
     Values(Vec<u64>),
-    Start(Start),
+    Prefix(Prefix),
 }
 
 /// A silence in the index. Its matchers are stored with its slot, because looking them up would cost more than matching
 /// them.
-type Filed = (Slot, MatcherSets);
+type IndexEntry = (Slot, MatcherSets);
 
 /// The keys under which a silence is indexed. Empty if it has no indexable matcher.
-pub(super) type Places = Box<[u64]>;
+pub(super) type IndexKeys = Box<[u64]>;
 
-fn place_of(name: &str, value: &str) -> u64 {
+fn value_key(name: &str, value: &str) -> u64 {
     xxh64(value.as_bytes(), xxh64(name.as_bytes(), 0))
 }
 
-fn place_of_start(name: u64, start: &[u8]) -> u64 {
-    xxh64(start, !name)
+fn prefix_key(name: u64, prefix: &[u8]) -> u64 {
+    xxh64(prefix, !name)
 }
 
 impl Index {
@@ -111,53 +111,53 @@ impl Index {
     }
 
     /// Adds a silence and returns its keys.
-    pub fn insert(&mut self, slot: Slot, silence: &Silence) -> Places {
+    pub fn insert(&mut self, slot: Slot, silence: &Silence) -> IndexKeys {
         self.size += 1;
 
-        let mut places = Vec::new();
+        let mut keys = Vec::new();
         for set in silence.matcher_sets.iter() {
             let Some(found) = self.cheapest(set) else {
-                insert_sorted(&mut self.unfiled, slot, &silence.matcher_sets);
+                insert_sorted(&mut self.unindexed, slot, &silence.matcher_sets);
                 return Box::default();
             };
             match found {
-                Place::Values(found) => places.extend(found.into_iter().map(|place| (place, None))),
-                Place::Start(start) => places.push((start.place, Some(start))),
+                MatcherKeys::Values(found) => keys.extend(found.into_iter().map(|key| (key, None))),
+                MatcherKeys::Prefix(prefix) => keys.push((prefix.key, Some(prefix))),
             }
         }
-        places.sort_unstable_by_key(|(place, _)| *place);
-        places.dedup_by_key(|(place, _)| *place);
+        keys.sort_unstable_by_key(|(key, _)| *key);
+        keys.dedup_by_key(|(key, _)| *key);
 
-        for (place, start) in &places {
-            let silences = match start {
-                None => self.filed.entry(*place).or_default(),
-                Some(start) => self.begun(*start),
+        for (key, prefix) in &keys {
+            let silences = match prefix {
+                None => self.by_value.entry(*key).or_default(),
+                Some(prefix) => self.entries_under(*prefix),
             };
             insert_sorted(silences, slot, &silence.matcher_sets);
         }
 
-        places.into_iter().map(|(place, _)| place).collect()
+        keys.into_iter().map(|(key, _)| key).collect()
     }
 
-    pub fn remove(&mut self, slot: Slot, places: &Places) {
+    pub fn remove(&mut self, slot: Slot, keys: &IndexKeys) {
         self.size = self.size.saturating_sub(1);
-        if places.is_empty() {
-            remove_sorted(&mut self.unfiled, slot);
+        if keys.is_empty() {
+            remove_sorted(&mut self.unindexed, slot);
         }
 
-        for place in places {
-            if let Some(silences) = self.filed.get_mut(place) {
+        for key in keys {
+            if let Some(silences) = self.by_value.get_mut(key) {
                 remove_sorted(silences, slot);
                 if silences.is_empty() {
-                    self.filed.remove(place);
+                    self.by_value.remove(key);
                 }
             }
 
-            if let Some(begun) = self.begun.get_mut(place) {
-                remove_sorted(&mut begun.silences, slot);
-                if begun.silences.is_empty() {
-                    let Start { name, length, .. } = begun.start;
-                    self.begun.remove(place);
+            if let Some(bucket) = self.by_prefix.get_mut(key) {
+                remove_sorted(&mut bucket.silences, slot);
+                if bucket.silences.is_empty() {
+                    let Prefix { name, length, .. } = bucket.prefix;
+                    self.by_prefix.remove(key);
                     self.forget_length(name, length);
                 }
             }
@@ -165,19 +165,19 @@ impl Index {
     }
 
     /// Returns the list of silences under `prefix`, which is created if it is new.
-    fn begun(&mut self, start: Start) -> &mut Vec<Filed> {
-        let begun = self.begun.entry(start.place).or_insert_with(|| {
-            *self.lengths.entry(start.name).or_default().entry(start.length).or_default() += 1;
-            Begun { start, silences: Vec::new() }
+    fn entries_under(&mut self, prefix: Prefix) -> &mut Vec<IndexEntry> {
+        let bucket = self.by_prefix.entry(prefix.key).or_insert_with(|| {
+            *self.lengths.entry(prefix.name).or_default().entry(prefix.length).or_default() += 1;
+            PrefixBucket { prefix, silences: Vec::new() }
         });
-        &mut begun.silences
+        &mut bucket.silences
     }
 
     fn forget_length(&mut self, name: u64, length: usize) {
         let Some(lengths) = self.lengths.get_mut(&name) else { return };
-        if let Some(places) = lengths.get_mut(&length) {
-            *places -= 1;
-            if *places == 0 {
+        if let Some(keys) = lengths.get_mut(&length) {
+            *keys -= 1;
+            if *keys == 0 {
                 lengths.remove(&length);
             }
         }
@@ -190,31 +190,31 @@ impl Index {
     /// Calls `each` for the silences that may match `labels` and whose slot is above `newer_than`. A silence may be
     /// visited more than once.
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
-        let mut all_newer = |filed: &[Filed]| {
-            let from = filed.partition_point(|(slot, _)| *slot <= newer_than);
-            for (slot, sets) in filed.iter().skip(from) {
+        let mut all_newer = |entries: &[IndexEntry]| {
+            let from = entries.partition_point(|(slot, _)| *slot <= newer_than);
+            for (slot, sets) in entries.iter().skip(from) {
                 each(*slot, sets);
             }
         };
 
         for (name, value) in labels.iter() {
-            if let Some(filed) = self.filed.get(&place_of(name, value)) {
-                all_newer(filed);
+            if let Some(entries) = self.by_value.get(&value_key(name, value)) {
+                all_newer(entries);
             }
         }
-        if !self.begun.is_empty() {
-            self.with_beginnings_of(labels, &mut all_newer);
+        if !self.by_prefix.is_empty() {
+            self.with_prefixes_of(labels, &mut all_newer);
         }
-        all_newer(&self.unfiled);
+        all_newer(&self.unindexed);
     }
 
-    fn with_beginnings_of(&self, labels: &Labels, mut each: impl FnMut(&[Filed])) {
+    fn with_prefixes_of(&self, labels: &Labels, mut each: impl FnMut(&[IndexEntry])) {
         for (name, value) in labels.iter() {
             let name = xxh64(name.as_bytes(), 0);
             for length in self.lengths.get(&name).into_iter().flat_map(BTreeMap::keys) {
-                let Some(start) = value.as_bytes().get(..*length) else { break };
-                if let Some(begun) = self.begun.get(&place_of_start(name, start)) {
-                    each(&begun.silences);
+                let Some(prefix) = value.as_bytes().get(..*length) else { break };
+                if let Some(bucket) = self.by_prefix.get(&prefix_key(name, prefix)) {
+                    each(&bucket.silences);
                 }
             }
         }
@@ -222,14 +222,14 @@ impl Index {
 
     /// Picks the matcher of `set` whose index keys have the fewest entries so far, and returns its keys. `None` if no
     /// matcher can be indexed.
-    fn cheapest(&self, set: &[Matcher]) -> Option<Place> {
-        let mut best: Option<(usize, Place)> = None;
+    fn cheapest(&self, set: &[Matcher]) -> Option<MatcherKeys> {
+        let mut best: Option<(usize, MatcherKeys)> = None;
         for matcher in set {
             if !matcher.start().is_empty() {
-                let start = Start::of(matcher.name(), matcher.start());
-                let cost = START_COST + self.begun.get(&start.place).map_or(0, |begun| begun.silences.len());
+                let prefix = Prefix::of(matcher.name(), matcher.start());
+                let cost = PREFIX_COST + self.by_prefix.get(&prefix.key).map_or(0, |bucket| bucket.silences.len());
                 if best.as_ref().is_none_or(|(least, _)| cost < *least) {
-                    best = Some((cost, Place::Start(start)));
+                    best = Some((cost, MatcherKeys::Prefix(prefix)));
                 }
                 continue;
             }
@@ -240,36 +240,36 @@ impl Index {
                 continue;
             }
 
-            let places: Vec<u64> = literals.iter().map(|value| place_of(matcher.name(), value)).collect();
-            let cost = places.iter().map(|place| 1 + self.filed.get(place).map_or(0, Vec::len)).sum();
+            let keys: Vec<u64> = literals.iter().map(|value| value_key(matcher.name(), value)).collect();
+            let cost = keys.iter().map(|key| 1 + self.by_value.get(key).map_or(0, Vec::len)).sum();
             if best.as_ref().is_none_or(|(least, _)| cost < *least) {
-                best = Some((cost, Place::Values(places)));
+                best = Some((cost, MatcherKeys::Values(keys)));
             }
         }
 
         match best? {
             // A matcher without alternatives yields no keys, so its silence goes into `unindexed`.
-            (_, Place::Values(values)) if values.is_empty() => None,
-            (_, place) => Some(place),
+            (_, MatcherKeys::Values(values)) if values.is_empty() => None,
+            (_, key) => Some(key),
         }
     }
 }
 
-fn insert_sorted(filed: &mut Vec<Filed>, slot: Slot, sets: &MatcherSets) {
+fn insert_sorted(entries: &mut Vec<IndexEntry>, slot: Slot, sets: &MatcherSets) {
     // New silences have the highest slot. Only the index of ended silences gets them in another order.
-    let at = match filed.last() {
-        Some((last, _)) if slot < *last => filed.partition_point(|(other, _)| *other < slot),
-        _ => filed.len(),
+    let at = match entries.last() {
+        Some((last, _)) if slot < *last => entries.partition_point(|(other, _)| *other < slot),
+        _ => entries.len(),
     };
-    filed.insert(at, (slot, Arc::clone(sets)));
+    entries.insert(at, (slot, Arc::clone(sets)));
 }
 
-fn remove_sorted(filed: &mut Vec<Filed>, slot: Slot) {
-    if let Ok(at) = filed.binary_search_by_key(&slot, |(slot, _)| *slot) {
-        filed.remove(at);
+fn remove_sorted(entries: &mut Vec<IndexEntry>, slot: Slot) {
+    if let Ok(at) = entries.binary_search_by_key(&slot, |(slot, _)| *slot) {
+        entries.remove(at);
     }
-    if filed.len() * 4 < filed.capacity() {
-        filed.shrink_to_fit();
+    if entries.len() * 4 < entries.capacity() {
+        entries.shrink_to_fit();
     }
 }
 
@@ -283,14 +283,14 @@ mod tests {
 
     #[test]
     fn a_pattern_is_indexed_by_its_prefix_and_removed_completely() {
-        let long = "x".repeat(START_MAX + 5);
+        let long = "x".repeat(PREFIX_BYTES_MAX + 5);
         let patterns = ["web-1.*".to_owned(), "web-.+".to_owned(), "db-.*".to_owned(), format!("{long}.*")];
         let mut index = Index::default();
-        let mut places = Vec::new();
+        let mut keys = Vec::new();
         for (slot, pattern) in (1..).zip(&patterns) {
             let matchers = parse_matchers(ParseMode::Fallback, &format!("pod=~\"{pattern}\"")).unwrap();
             let silence = Silence::with_matchers("id", matchers, Time::UNIX_EPOCH, Time::UNIX_EPOCH, Time::UNIX_EPOCH);
-            places.push((slot, index.insert(slot, &silence)));
+            keys.push((slot, index.insert(slot, &silence)));
         }
 
         let found = |index: &Index, pod: &str| {
@@ -304,9 +304,9 @@ mod tests {
         assert!(found(&index, "web").is_empty());
         assert_eq!(found(&index, &long), [4]);
 
-        for (slot, places) in places {
-            index.remove(slot, &places);
+        for (slot, keys) in keys {
+            index.remove(slot, &keys);
         }
-        assert!(index.begun.is_empty() && index.lengths.is_empty() && index.unfiled.is_empty());
+        assert!(index.by_prefix.is_empty() && index.lengths.is_empty() && index.unindexed.is_empty());
     }
 }

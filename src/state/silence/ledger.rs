@@ -22,7 +22,7 @@ use chrono::TimeDelta;
 
 use super::{
     ended::Ended,
-    index::{Index, Places, Slot},
+    index::{Index, IndexKeys, Slot},
     model::{MatcherSets, Silence, SilenceId, fits},
 };
 use crate::{
@@ -34,7 +34,7 @@ use crate::{
 const SCAN_MAX: u64 = 8;
 
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct SilenceTable {
     records: BTreeMap<Slot, Entry>,
     by_id: HashMap<SilenceId, Slot>,
     last_slot: Slot,
@@ -48,8 +48,8 @@ pub(super) struct Ledger {
     /// The Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence, or 0 if that is unknown.
     none_ends_until: Arc<AtomicI64>,
     /// The time up to which the silences' states have been advanced. `None` before the first use.
-    seen: Option<Time>,
-    known: FingerprintMap<Known>,
+    advanced_to: Option<Time>,
+    cached: FingerprintMap<CachedMatches>,
     /// The ids of the silences that renew themselves: acknowledgements (`ACK!`) and recurring silences (`EVERY!`).
     renewable: BTreeSet<SilenceId>,
 }
@@ -57,11 +57,11 @@ pub(super) struct Ledger {
 struct Entry {
     silence: Arc<Silence>,
     /// The keys under which the silence is indexed. `None` if it has ended or has invalid matchers.
-    places: Option<Places>,
+    keys: Option<IndexKeys>,
 }
 
 /// The cached set of silences that match one alert.
-struct Known {
+struct CachedMatches {
     /// The slot (sequence number) up to which all silences have been matched against the alert.
     up_to: Slot,
     slots: Box<[Slot]>,
@@ -71,7 +71,7 @@ struct Known {
 
 /// The numbers of silences that one query had to match, and that it could skip, for the metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Work {
+pub(super) struct QueryCost {
     pub scanned: u64,
     pub skipped: u64,
 }
@@ -84,7 +84,7 @@ pub struct Counts {
     pub expired: usize,
 }
 
-impl Ledger {
+impl SilenceTable {
     pub fn len(&self) -> usize {
         self.records.len()
     }
@@ -101,8 +101,8 @@ impl Ledger {
 
     /// Returns the time up to which the silences' states have been advanced. A query for an earlier time costs as much
     /// as loading all silences.
-    pub fn seen(&self) -> Option<Time> {
-        self.seen
+    pub fn advanced_to(&self) -> Option<Time> {
+        self.advanced_to
     }
 
     /// Iterates over all silences, including those with invalid matchers.
@@ -140,9 +140,9 @@ impl Ledger {
             self.renewable.remove(&silence.id);
         }
 
-        let places = self.records.remove(&slot).and_then(|entry| entry.places);
-        self.records.insert(slot, Entry { silence, places });
-        self.enter_life(slot, now);
+        let keys = self.records.remove(&slot).and_then(|entry| entry.keys);
+        self.records.insert(slot, Entry { silence, keys });
+        self.track_state(slot, now);
     }
 
     fn next_slot(&mut self) -> Slot {
@@ -153,9 +153,9 @@ impl Ledger {
     /// Returns the slot for the `edited` version of the silence in `slot`. That is a new slot if the edit invalidates
     /// the cached matches.
     fn slot_for_edit(&mut self, slot: Slot, edited: &Silence, now: Time) -> Slot {
-        self.leave_life(slot);
+        self.untrack_state(slot);
         let Some(entry) = self.records.get(&slot) else { return self.next_slot() };
-        let returns = entry.places.is_none() && edited.ends_at >= now;
+        let returns = entry.keys.is_none() && edited.ends_at >= now;
         if entry.silence.matcher_sets == edited.matcher_sets && !returns {
             return slot;
         }
@@ -166,7 +166,7 @@ impl Ledger {
     }
 
     /// Puts a silence into the set of its state, and into the index if it can still silence anything.
-    fn enter_life(&mut self, slot: Slot, now: Time) {
+    fn track_state(&mut self, slot: Slot, now: Time) {
         let Some(entry) = self.records.get_mut(&slot) else { return };
         let silence = &entry.silence;
         if !silence.has_begun(now) {
@@ -177,12 +177,12 @@ impl Ledger {
             return self.retire(slot, now);
         }
 
-        if entry.places.is_none() && silence.is_usable() {
-            entry.places = Some(self.index.insert(slot, silence));
+        if entry.keys.is_none() && silence.is_usable() {
+            entry.keys = Some(self.index.insert(slot, silence));
         }
     }
 
-    fn leave_life(&mut self, slot: Slot) {
+    fn untrack_state(&mut self, slot: Slot) {
         if let Some(entry) = self.records.get(&slot) {
             self.pending.remove(&(entry.silence.starts_at, slot));
             self.active.remove(&(entry.silence.ends_at, slot));
@@ -200,17 +200,17 @@ impl Ledger {
     }
 
     fn unindex(&mut self, slot: Slot) {
-        if let Some(places) = self.records.get_mut(&slot).and_then(|entry| entry.places.take()) {
-            self.index.remove(slot, &places);
+        if let Some(keys) = self.records.get_mut(&slot).and_then(|entry| entry.keys.take()) {
+            self.index.remove(slot, &keys);
         }
     }
 
     /// Updates the states of the silences that have started or ended by `now`.
     fn advance(&mut self, now: Time) {
-        match self.seen {
-            Some(seen) if now < seen => return self.live_again(now),
-            Some(seen) if now == seen => return,
-            _ => self.seen = Some(now),
+        match self.advanced_to {
+            Some(advanced_to) if now < advanced_to => return self.recompute_states(now),
+            Some(advanced_to) if now == advanced_to => return,
+            _ => self.advanced_to = Some(now),
         }
 
         while let Some(&(start, slot)) = self.pending.first()
@@ -233,8 +233,8 @@ impl Ledger {
     }
 
     /// Recomputes states after the clock was set back, since ended silences may be active again.
-    fn live_again(&mut self, now: Time) {
-        self.seen = Some(now);
+    fn recompute_states(&mut self, now: Time) {
+        self.advanced_to = Some(now);
         self.pending.clear();
         self.active.clear();
 
@@ -250,18 +250,18 @@ impl Ledger {
         alert: Fingerprint,
         labels: &Labels,
         now: Time,
-        work: &mut Work,
+        cost: &mut QueryCost,
     ) -> Vec<Arc<Silence>> {
         self.advance(now);
 
-        let up_to = self.known.get(&alert).map_or(0, |known| known.up_to);
+        let up_to = self.cached.get(&alert).map_or(0, |cached| cached.up_to);
         if up_to < self.last_slot {
-            self.learn(alert, labels, up_to, work);
+            self.update_cache(alert, labels, up_to, cost);
         }
 
-        let Some(known) = self.known.get_mut(&alert) else { return Vec::new() };
-        known.is_used = true;
-        let fitting = known.slots.iter().filter_map(|slot| self.records.get(slot));
+        let Some(cached) = self.cached.get_mut(&alert) else { return Vec::new() };
+        cached.is_used = true;
+        let fitting = cached.slots.iter().filter_map(|slot| self.records.get(slot));
         fitting.filter(|entry| entry.silence.silences_at(now)).map(|entry| Arc::clone(&entry.silence)).collect()
     }
 
@@ -281,22 +281,22 @@ impl Ledger {
         silences.filter(|silence| silence.matches(labels)).cloned().collect()
     }
 
-    fn learn(&mut self, alert: Fingerprint, labels: &Labels, up_to: Slot, work: &mut Work) {
-        let mut fitting: Vec<Slot> = match self.known.get(&alert) {
-            Some(known) => known.slots.iter().copied().filter(|slot| self.is_indexed(*slot)).collect(),
+    fn update_cache(&mut self, alert: Fingerprint, labels: &Labels, up_to: Slot, cost: &mut QueryCost) {
+        let mut fitting: Vec<Slot> = match self.cached.get(&alert) {
+            Some(cached) => cached.slots.iter().copied().filter(|slot| self.is_indexed(*slot)).collect(),
             None => Vec::new(),
         };
 
-        let before = work.scanned;
+        let before = cost.scanned;
         let mut attempt = |slot: Slot, sets: &MatcherSets| {
-            work.scanned += 1;
+            cost.scanned += 1;
             if fits(sets, labels) && !fitting.contains(&slot) {
                 fitting.push(slot);
             }
         };
 
         if self.last_slot - up_to <= SCAN_MAX {
-            let newer = self.records.range(up_to + 1..).filter(|(_, entry)| entry.places.is_some());
+            let newer = self.records.range(up_to + 1..).filter(|(_, entry)| entry.keys.is_some());
             for (slot, entry) in newer {
                 attempt(*slot, &entry.silence.matcher_sets);
             }
@@ -304,8 +304,8 @@ impl Ledger {
             self.index.candidates(labels, up_to, attempt);
         }
 
-        work.skipped += (self.index.len() as u64).saturating_sub(work.scanned - before);
-        self.known.insert(alert, Known { up_to: self.last_slot, slots: fitting.into(), is_used: true });
+        cost.skipped += (self.index.len() as u64).saturating_sub(cost.scanned - before);
+        self.cached.insert(alert, CachedMatches { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
 
     /// Returns a handle to the Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence for any
@@ -353,18 +353,18 @@ impl Ledger {
     }
 
     fn is_indexed(&self, slot: Slot) -> bool {
-        self.records.get(&slot).is_some_and(|entry| entry.places.is_some())
+        self.records.get(&slot).is_some_and(|entry| entry.keys.is_some())
     }
 
     /// Loads the cached matches of `alerts` into the CPU cache, ahead of queries.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
-        black_box(alerts.filter_map(|alert| self.known.get(&alert)).fold(0, |sum, known| sum ^ known.up_to));
+        black_box(alerts.filter_map(|alert| self.cached.get(&alert)).fold(0, |sum, cached| sum ^ cached.up_to));
     }
 
     /// Drops an alert's cached matches.
     pub fn forget(&mut self, alert: Fingerprint) {
-        self.known.remove(&alert);
-        shrink!(self.known);
+        self.cached.remove(&alert);
+        shrink!(self.cached);
     }
 
     /// Removes the silences that are past their `expires_at`, and returns their ids. Also drops the cached matches that
@@ -373,12 +373,12 @@ impl Ledger {
         self.advance(now);
 
         // A group or a web page may query an alert after `forget`, which caches its matches again.
-        self.known.retain(|_, known| std::mem::take(&mut known.is_used));
-        shrink!(self.known);
+        self.cached.retain(|_, cached| std::mem::take(&mut cached.is_used));
+        shrink!(self.cached);
         shrink!(self.by_id);
 
         // Matching an expired silence compiles its expressions again, so free them once more.
-        for entry in self.records.values().filter(|entry| entry.places.is_none()) {
+        for entry in self.records.values().filter(|entry| entry.keys.is_none()) {
             entry.silence.release();
         }
 
@@ -392,7 +392,7 @@ impl Ledger {
     }
 
     fn remove(&mut self, slot: Slot) -> Option<SilenceId> {
-        self.leave_life(slot);
+        self.untrack_state(slot);
         self.unindex(slot);
 
         let entry = self.records.remove(&slot)?;
@@ -407,20 +407,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_matches_of_an_alert_that_nobody_asks_about_are_dropped() {
-        let mut ledger = Ledger { last_slot: 1, ..Ledger::default() };
+    fn cached_matches_that_are_not_queried_are_dropped() {
+        let mut table = SilenceTable { last_slot: 1, ..SilenceTable::default() };
         let now = Time::default();
         let labels = Labels::from_pairs([("a", "b")]);
-        let ask =
-            |ledger: &mut Ledger, alert| ledger.silenced_by(Fingerprint(alert), &labels, now, &mut Work::default());
+        let ask = |table: &mut SilenceTable, alert| {
+            table.silenced_by(Fingerprint(alert), &labels, now, &mut QueryCost::default())
+        };
 
-        ask(&mut ledger, 1);
-        ask(&mut ledger, 2);
-        ledger.collect_garbage(now);
-        assert_eq!(ledger.known.len(), 2);
+        ask(&mut table, 1);
+        ask(&mut table, 2);
+        table.collect_garbage(now);
+        assert_eq!(table.cached.len(), 2);
 
-        ask(&mut ledger, 2);
-        ledger.collect_garbage(now);
-        assert!(ledger.known.keys().eq([&Fingerprint(2)]));
+        ask(&mut table, 2);
+        table.collect_garbage(now);
+        assert!(table.cached.keys().eq([&Fingerprint(2)]));
     }
 }

@@ -30,7 +30,7 @@ use std::{
 };
 
 use chrono::TimeDelta;
-use ledger::{Ledger, Work};
+use ledger::{QueryCost, SilenceTable};
 use parking_lot::{Mutex, MutexGuard};
 use wire::MeshSilence;
 
@@ -156,7 +156,7 @@ impl Default for Query {
 
 /// How far a query's time may lie before that of the previous query and still count as reordered, without a check
 /// whether the clock was set back. That saves a clock read for each alert of each flush.
-const OVERTAKEN: TimeDelta = TimeDelta::seconds(1);
+const REORDERING_MAX: TimeDelta = TimeDelta::seconds(1);
 
 /// The kind of a change to a silence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,7 +171,7 @@ pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
 /// All silences of this node. It is shared by reference. [`Silences::set`] and [`Silences::expire`] wait for the disk,
 /// and queries never do.
 pub struct Silences {
-    ledger: Mutex<Ledger>,
+    table: Mutex<SilenceTable>,
     /// The Unix time in milliseconds before which [`Silences::lifted`] finds no silence, or 0 if that is unknown. It is
     /// read without the table's lock.
     none_ends_until: Arc<AtomicI64>,
@@ -199,12 +199,12 @@ impl Silences {
     ///
     /// # Errors
     /// The database or the snapshot file cannot be read.
-    pub fn open(config: SilencesConfig, around: Dependencies) -> Result<Arc<Self>, LoadError> {
-        let Dependencies { store, outbox, clock, random, metrics } = around;
-        let ledger = Ledger::default();
+    pub fn open(config: SilencesConfig, dependencies: Dependencies) -> Result<Arc<Self>, LoadError> {
+        let Dependencies { store, outbox, clock, random, metrics } = dependencies;
+        let table = SilenceTable::default();
         let silences = Arc::new(Silences {
-            none_ends_until: ledger.none_ends_until(),
-            ledger: Mutex::new(ledger),
+            none_ends_until: table.none_ends_until(),
+            table: Mutex::new(table),
             watcher: OnceLock::new(),
             config,
             store,
@@ -216,7 +216,7 @@ impl Silences {
 
         let stored = silences.load_store()?;
         silences.load_snapshot(&stored)?;
-        silences.note_sizes(&silences.ledger());
+        silences.note_sizes(&silences.table());
 
         let source = Arc::downgrade(&silences);
         let all_changes = move || source.upgrade().map_or_else(Vec::new, |silences| silences.all_changes());
@@ -226,14 +226,14 @@ impl Silences {
 
     fn load_store(&self) -> Result<Stored, LoadError> {
         let mut stored = Stored::default();
-        let (mut ledger, now) = self.ledger_at(self.clock.now());
+        let (mut table, now) = self.table_at(self.clock.now());
         for (_, bytes) in self.store.load(Table::Silences)? {
             let report = |error: &SnapshotError| self.store.report_damage(DATABASE, format!("a silence ({error})"));
             let Ok(silence) = wire::decode(&bytes).inspect_err(report) else { continue };
 
             self.note_broken(&silence, "load_snapshot");
-            self.hold(&silence);
-            ledger.put(self.adopted(silence), now);
+            self.update_digest(&silence);
+            table.put(self.adopted(silence), now);
             stored.add(&bytes);
         }
 
@@ -246,16 +246,16 @@ impl Silences {
         let Some(bytes) = file.map_err(|source| LoadError::Read { path, source })? else { return Ok(()) };
 
         let mut changes = Vec::new();
-        let (mut ledger, now) = self.ledger_at(self.clock.now());
+        let (mut table, now) = self.table_at(self.clock.now());
         for silence in self.store.salvage(SNAPSHOT, &bytes, stored, wire::read).records {
-            if ledger.get(silence.id.as_str()).is_none_or(|mine| is_newer(&silence, mine)) {
+            if table.get(silence.id.as_str()).is_none_or(|mine| is_newer(&silence, mine)) {
                 self.note_broken(&silence, "load_snapshot");
                 changes.push(change(&silence));
-                self.hold(&silence);
-                ledger.put(self.adopted(silence), now);
+                self.update_digest(&silence);
+                table.put(self.adopted(silence), now);
             }
         }
-        drop(ledger);
+        drop(table);
 
         if !changes.is_empty() {
             self.store.write_unwatched(Table::Silences, changes);
@@ -271,12 +271,12 @@ impl Silences {
         let is_gone = |silence: &Silence| silence.updated_at <= written_at && !listed.contains(&silence.id);
         // Give the silences an expiry in the past, so that they leave the digest that is compared with peers.
         for silence in self.all().iter().filter(|silence| is_gone(silence)) {
-            self.hold(&Silence { expires_at: Time::UNIX_EPOCH, ..Silence::clone(silence) });
+            self.update_digest(&Silence { expires_at: Time::UNIX_EPOCH, ..Silence::clone(silence) });
         }
 
-        let mut ledger = self.ledger();
-        let gone = ledger.remove_if(is_gone);
-        self.note_sizes(&ledger);
+        let mut table = self.table();
+        let gone = table.remove_if(is_gone);
+        self.note_sizes(&table);
         self.store.write_unwatched(Table::Silences, gone.iter().map(|id| (key(id), Value::Deleted)).collect());
         gone
     }
@@ -306,35 +306,35 @@ impl Silences {
         }
     }
 
-    fn ledger(&self) -> MutexGuard<'_, Ledger> {
+    fn table(&self) -> MutexGuard<'_, SilenceTable> {
         // The wait may be long, because the lock is held while silences are matched.
-        crate::base::blocking::lock(&self.ledger)
+        crate::base::blocking::lock(&self.table)
     }
 
     /// Locks the table, and returns the time to query it at: `now`, or the later time that the table has advanced to.
     /// Requests can be reordered, so the table goes back in time only if the clock confirms that it was set back.
     #[inline]
-    fn ledger_at(&self, now: Time) -> (MutexGuard<'_, Ledger>, Time) {
-        let ledger = self.ledger();
-        let now = match ledger.seen().filter(|seen| now < *seen) {
+    fn table_at(&self, now: Time) -> (MutexGuard<'_, SilenceTable>, Time) {
+        let table = self.table();
+        let now = match table.advanced_to().filter(|advanced_to| now < *advanced_to) {
             None => now,
-            Some(seen) if seen - now < OVERTAKEN => seen,
+            Some(advanced_to) if advanced_to - now < REORDERING_MAX => advanced_to,
             Some(_) => self.clock.now(),
         };
-        (ledger, now)
+        (table, now)
     }
 
-    fn note_sizes(&self, ledger: &Ledger) {
+    fn note_sizes(&self, table: &SilenceTable) {
         let size = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-        self.metrics.silences_state_size.set(size(ledger.len()));
-        self.metrics.silences_matcher_index_size.set(size(ledger.indexed()));
-        self.metrics.silences_version_index_size.set(size(ledger.len()));
+        self.metrics.silences_state_size.set(size(table.len()));
+        self.metrics.silences_matcher_index_size.set(size(table.indexed()));
+        self.metrics.silences_version_index_size.set(size(table.len()));
     }
 
     /// Updates the digest that is compared with peers. Called under the lock, so that the latest version wins.
-    fn hold(&self, silence: &Silence) {
+    fn update_digest(&self, silence: &Silence) {
         let updated = silence.updated_at.timestamp_nanos_opt().unwrap_or_default();
-        self.outbox.hold(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
+        self.outbox.update_digest(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
     }
 
     /// Registers the callback for silences that are created or edited on this node.
@@ -346,7 +346,7 @@ impl Silences {
     /// Returns the silence with `id` in any state, even one that the API hides.
     #[must_use]
     pub fn find(&self, id: &str) -> Option<Arc<Silence>> {
-        self.ledger().get(id).cloned()
+        self.table().get(id).cloned()
     }
 
     /// Returns the silence with `id` and its state, for the API. `None` if it is unknown, has invalid matchers, or is
@@ -356,8 +356,8 @@ impl Silences {
         self.metrics.silences_queries_total.inc();
 
         let now = self.clock.now();
-        let ledger = self.ledger();
-        let silence = ledger.get(id)?;
+        let table = self.table();
+        let silence = table.get(id)?;
         if !silence.is_usable() || silence.is_tombstone(self.config.retention, now) {
             return None;
         }
@@ -396,14 +396,14 @@ impl Silences {
     /// also returns the earliest of their starts.
     #[must_use]
     pub fn silencing(&self, alert: Fingerprint, labels: &Labels, now: Time) -> (Vec<SilenceId>, Option<Time>) {
-        let mut work = Work::default();
-        let (mut ledger, now) = self.ledger_at(now);
-        let found = ledger.silenced_by(alert, labels, now, &mut work);
-        drop(ledger);
+        let mut cost = QueryCost::default();
+        let (mut table, now) = self.table_at(now);
+        let found = table.silenced_by(alert, labels, now, &mut cost);
+        drop(table);
 
-        if work != Work::default() {
-            self.metrics.silences_query_silences_scanned_total.inc_by(work.scanned);
-            self.metrics.silences_query_silences_skipped_total.inc_by(work.skipped);
+        if cost != QueryCost::default() {
+            self.metrics.silences_query_silences_scanned_total.inc_by(cost.scanned);
+            self.metrics.silences_query_silences_skipped_total.inc_by(cost.skipped);
         }
         if found.is_empty() {
             return (Vec::new(), None);
@@ -427,7 +427,7 @@ impl Silences {
     /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].
     #[must_use]
     pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
-        self.ledger().matching(labels)
+        self.table().matching(labels)
     }
 
     /// Whether any silence may have ended recently. If not, [`Silences::lifted`] finds nothing for any alert. Takes no
@@ -449,25 +449,25 @@ impl Silences {
             return None;
         }
 
-        let (mut ledger, now) = self.ledger_at(now);
-        ledger.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
+        let (mut table, now) = self.table_at(now);
+        table.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
     }
 
     /// Loads the cached matches of these alerts into the CPU cache, ahead of queries.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
-        self.ledger().prefetch(alerts);
+        self.table().prefetch(alerts);
     }
 
     /// Drops the cached matches of an alert that has left the alert store.
     pub fn forget(&self, alert: Fingerprint) {
-        self.ledger().forget(alert);
+        self.table().forget(alert);
     }
 
     /// Returns the number of silences in each state, without scanning them.
     #[must_use]
     pub fn counts(&self, now: Time) -> Counts {
-        let (mut ledger, now) = self.ledger_at(now);
-        ledger.counts(now)
+        let (mut table, now) = self.table_at(now);
+        table.counts(now)
     }
 
     /// Merges a peer's record; the newer one wins. Returns whether anything changed.
@@ -479,18 +479,18 @@ impl Silences {
     }
 
     fn merge_record(&self, silence: Silence) -> bool {
-        let (mut ledger, now) = self.ledger_at(self.clock.now());
-        if !is_news(&silence, &ledger, now) {
+        let (mut table, now) = self.table_at(self.clock.now());
+        if !is_news(&silence, &table, now) {
             return false;
         }
 
         self.note_broken(&silence, "index");
         self.metrics.silences_gossip_messages_propagated_total.inc();
 
-        let old = ledger.get(silence.id.as_str());
-        let void = old.map(|old| renewal::void_successors(old, &silence, ledger.all(), self.config.retention, now));
-        drop(self.commit(&mut ledger, vec![silence], now));
-        self.commit_renewed(&mut ledger, void.unwrap_or_default(), now);
+        let old = table.get(silence.id.as_str());
+        let void = old.map(|old| renewal::void_successors(old, &silence, table.all(), self.config.retention, now));
+        drop(self.commit(&mut table, vec![silence], now));
+        self.commit_renewed(&mut table, void.unwrap_or_default(), now);
         true
     }
 
@@ -512,7 +512,7 @@ impl Silences {
             comment: listed.comment.into(),
             annotations: listed.annotations,
             update: None,
-            foreign: None,
+            preserved: None,
             may_acknowledge: self.config.acknowledgements,
         };
 
@@ -535,7 +535,7 @@ impl Silences {
     /// Every silence, in no particular order.
     #[must_use]
     pub fn all(&self) -> Vec<Arc<Silence>> {
-        self.ledger().all().cloned().collect()
+        self.table().all().cloned().collect()
     }
 
     fn all_changes(&self) -> Changes {
@@ -561,9 +561,9 @@ impl Silences {
     }
 
     fn collect_garbage(&self, now: Time) {
-        let (mut ledger, now) = self.ledger_at(now);
-        let gone = ledger.collect_garbage(now);
-        self.note_sizes(&ledger);
+        let (mut table, now) = self.table_at(now);
+        let gone = table.collect_garbage(now);
+        self.note_sizes(&table);
 
         if !gone.is_empty() {
             let changes = gone.iter().map(|id| (key(id), Value::Deleted)).collect();
@@ -590,8 +590,8 @@ impl Silences {
 }
 
 /// Whether `silence` is to be added to `table`, or to replace the version there.
-fn is_news(silence: &Silence, ledger: &Ledger, now: Time) -> bool {
-    match ledger.get(silence.id.as_str()) {
+fn is_news(silence: &Silence, table: &SilenceTable, now: Time) -> bool {
+    match table.get(silence.id.as_str()) {
         Some(mine) => is_newer(silence, mine),
         // Peers collect garbage at other times, and must not bring back a removed silence.
         None => silence.expires_at >= now,

@@ -81,7 +81,7 @@ pub struct MatcherText {
 
 /// The parts of a silence from another program that Carillon cannot use, but keeps in order to write them back.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Foreign {
+pub(super) struct PreservedFields {
     /// The silence's matcher sets, if they do not compile. Such a silence is neither used nor shown.
     pub broken: Option<Vec<Vec<MatcherText>>>,
     pub receiver_sets: Vec<Vec<MatcherText>>,
@@ -149,7 +149,7 @@ pub struct Silence {
     pub annotations: BTreeMap<String, String>,
     /// The last recorded change by a named user, which may be outdated. Read it through [`Silence::last_update`].
     pub(super) update: Option<Box<Update>>,
-    pub(super) foreign: Option<Box<Foreign>>,
+    pub(super) preserved: Option<Box<PreservedFields>>,
     /// Whether this node treats a comment that begins with `ACK!` as an acknowledgement. It is neither stored nor
     /// replicated.
     pub(super) may_acknowledge: bool,
@@ -176,7 +176,7 @@ impl Silence {
             comment: "c".into(),
             annotations: BTreeMap::new(),
             update: None,
-            foreign: None,
+            preserved: None,
             may_acknowledge: true,
         }
     }
@@ -276,7 +276,7 @@ impl Silence {
     /// Whether the silence's matchers compile. Otherwise it silences nothing and is not shown.
     #[must_use]
     pub fn is_usable(&self) -> bool {
-        self.foreign.as_ref().is_none_or(|foreign| foreign.broken.is_none())
+        self.preserved.as_ref().is_none_or(|preserved| preserved.broken.is_none())
     }
 
     /// Whether the silence has each of `filters` as a matcher, with the same name, operator and value.
@@ -430,7 +430,7 @@ fn read_matchers(
     // A stored silence can be extended even if it is beyond the limits for new ones.
     let unchanged = old.and_then(Silence::matchers).filter(|matchers| are_written_as(matchers, texts));
 
-    let mut allowance = Allowance::default();
+    let mut budget = Allowance::default();
     let mut matchers = Vec::with_capacity(texts.len());
     for (index, text) in texts.iter().enumerate() {
         if !valid_label_name(mode, &text.name) {
@@ -439,7 +439,7 @@ fn read_matchers(
 
         let matcher = match unchanged.and_then(|matchers| matchers.get(index)) {
             Some(matcher) => matcher.clone(),
-            None => read_matcher(index, text, &mut allowance)?,
+            None => read_matcher(index, text, &mut budget)?,
         };
         matchers.push(matcher);
     }
@@ -456,8 +456,8 @@ fn are_written_as(matchers: &[Matcher], texts: &[MatcherText]) -> bool {
     parts.eq(texts.iter().map(|text| (text.op, text.name.as_str(), text.value.as_str())))
 }
 
-fn read_matcher(index: usize, text: &MatcherText, allowance: &mut Allowance) -> Result<Matcher, InvalidSilence> {
-    Matcher::within(allowance, text.op, &text.name, &text.value).map_err(|error| match error {
+fn read_matcher(index: usize, text: &MatcherText, budget: &mut Allowance) -> Result<Matcher, InvalidSilence> {
+    Matcher::within(budget, text.op, &text.name, &text.value).map_err(|error| match error {
         MatcherError::Regex(source) if source.is_too_large() => InvalidSilence::TooLarge { index, source },
         anchored => {
             // The error quotes the client's expression, without the added anchors.

@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_accepted_is_read_back_as_it_is_printed() {
+    fn an_accepted_schedule_parses_back_from_its_comment() {
         let random = Random::seeded(1);
         let noise = [' ', ':', ',', '-', '+', '0', '9', 'é', '\u{2003}'];
         for schedule in (0..5000).filter_map(|_| any_schedule(&random)) {

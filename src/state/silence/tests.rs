@@ -39,7 +39,7 @@ fn silence(id: &str, text: &str, starts_at: i64, ends_at: i64, updated_at: i64) 
         comment: "why".into(),
         annotations: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
         update: None,
-        foreign: None,
+        preserved: None,
         may_acknowledge: true,
     }
 }
@@ -140,7 +140,7 @@ async fn a_negation_of_the_empty_string_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limits_refuse_and_change_nothing() {
+async fn a_silence_beyond_a_limit_is_refused_and_changes_nothing() {
     let silences =
         open_with(&MemoryDisk::new(), SilencesConfig { count_max: 2, size_bytes_max: 300, ..config() }).unwrap();
     let first = silences.set(plain(100), &ANYBODY).await.unwrap();
@@ -271,7 +271,7 @@ async fn a_pending_silence_keeps_its_id_while_it_stays_in_the_future() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn expiring_ends_now_and_again_changes_nothing() {
+async fn expiring_ends_a_silence_now_and_a_second_time_changes_nothing() {
     let silences = open(&MemoryDisk::new());
     let id = silences.set(plain(500), &ANYBODY).await.unwrap();
     tokio::time::sleep(Duration::from_secs(10)).await;
@@ -289,11 +289,11 @@ async fn expiring_ends_now_and_again_changes_nothing() {
 async fn a_list_shows_active_pending_and_expired_ones_in_order() {
     let silences = open(&MemoryDisk::new());
     {
-        let mut ledger = silences.ledger();
+        let mut table = silences.table();
         for (id, start, end) in
             [("p2", 3000, 9000), ("p1", 2000, 9500), ("a2", 0, 8000), ("a1", 0, 7000), ("x1", 0, 100), ("x2", 0, 200)]
         {
-            ledger.put(Arc::new(silence(id, "a=b,c=~d", start, end, 0)), at(1000));
+            table.put(Arc::new(silence(id, "a=b,c=~d", start, end, 0)), at(1000));
         }
     }
 
@@ -459,24 +459,24 @@ fn an_edit_is_newer_than_what_it_edits_even_if_the_clock_went_back() {
 
 #[test]
 fn a_silence_created_active_is_active_where_the_clock_is_behind() {
-    let mut ledger = Ledger::default();
+    let mut table = SilenceTable::default();
     // Created at 100 by a correct clock, and received when the local clock shows 30.
     for made in [silence("now", "a=b", 100, 200, 100), silence("later", "a=b", 150, 200, 100)] {
-        ledger.put(Arc::new(made), at(30));
+        table.put(Arc::new(made), at(30));
     }
 
-    let active = ledger.silenced_by(Fingerprint(1), &labels(&[("a", "b")]), at(30), &mut Work::default());
+    let active = table.silenced_by(Fingerprint(1), &labels(&[("a", "b")]), at(30), &mut QueryCost::default());
     assert_eq!(active.iter().map(|silence| silence.id.as_str()).collect::<Vec<_>>(), ["now"]);
-    let counts = ledger.counts(at(30));
+    let counts = table.counts(at(30));
     assert_eq!((counts.active, counts.pending), (1, 1));
 }
 
 #[test]
 fn an_end_counts_if_it_came_after_the_notification_and_within_the_hour() {
-    let mut ledger = Ledger::default();
-    ledger.put(Arc::new(silence("x", "a=b", 1000, 2000, 0)), at(0));
+    let mut table = SilenceTable::default();
+    table.put(Arc::new(silence("x", "a=b", 1000, 2000, 0)), at(0));
     let mut lifted = |value, notified, least, now| {
-        ledger.lifted(&labels(&[("a", value)]), at(notified), TimeDelta::seconds(least), at(now)).is_some()
+        table.lifted(&labels(&[("a", value)]), at(notified), TimeDelta::seconds(least), at(now)).is_some()
     };
 
     for (now, expected) in [(1999, false), (2000, true), (2001, true), (5600, true), (5601, false), (2000, true)] {
@@ -517,7 +517,7 @@ async fn the_end_of_a_silence_is_known_whatever_ended_it_and_after_a_restart() {
             assert!(silences.silenced_by(alert.fingerprint(), &alert, at(1201)).is_empty());
         }
         assert_eq!(lifted(silences, "never_began", 1201), None);
-        assert_eq!(silences.ledger().indexed(), 1);
+        assert_eq!(silences.table().indexed(), 1);
     };
     check(&silences);
 
@@ -561,8 +561,8 @@ fn a_step() -> impl Strategy<Value = Step> {
 }
 
 fn an_alert(number: usize) -> Labels {
-    let value = |place: usize| ["", "x", "xy"][number / 3usize.pow(u32::try_from(place).unwrap()) % 3];
-    NAMES.iter().enumerate().map(|(place, name)| (*name, value(place))).filter(|(_, value)| !value.is_empty()).collect()
+    let value = |index: usize| ["", "x", "xy"][number / 3usize.pow(u32::try_from(index).unwrap()) % 3];
+    NAMES.iter().enumerate().map(|(index, name)| (*name, value(index))).filter(|(_, value)| !value.is_empty()).collect()
 }
 
 proptest! {
@@ -570,14 +570,14 @@ proptest! {
     fn an_alert_is_silenced_by_exactly_the_active_matching_silences(
         steps in proptest::collection::vec(a_step(), 1..60), scanned in any::<bool>(),
     ) {
-        let mut ledger = Ledger::default();
+        let mut table = SilenceTable::default();
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = 10;
 
         // Fillers make the table use its index rather than a scan.
         if !scanned {
             for n in 0..20 {
-                ledger.put(Arc::new(silence(&format!("f{n}"), "z=z", -1000, 1000, 0)), at(now));
+                table.put(Arc::new(silence(&format!("f{n}"), "z=z", -1000, 1000, 0)), at(now));
             }
         }
         let fillers = if scanned { 0 } else { 20 };
@@ -588,17 +588,17 @@ proptest! {
                     let new = silence(&id.to_string(), &text, starts_at, ends_at, 0);
                     let new = Silence { expires_at: at(ends_at + 5), ..new };
                     plain.insert(new.id.clone(), new.clone());
-                    ledger.put(Arc::new(new), at(now));
+                    table.put(Arc::new(new), at(now));
                 }
                 Step::Move(seconds) => now += seconds,
                 Step::Collect => {
                     plain.retain(|_, silence| silence.expires_at > at(now));
-                    ledger.collect_garbage(at(now));
+                    table.collect_garbage(at(now));
                 }
-                Step::Forget(alert) => ledger.forget(an_alert(alert).fingerprint()),
+                Step::Forget(alert) => table.forget(an_alert(alert).fingerprint()),
                 Step::Ask(alert) => {
                     let labels = an_alert(alert);
-                    let found = ledger.silenced_by(labels.fingerprint(), &labels, at(now), &mut Work::default());
+                    let found = table.silenced_by(labels.fingerprint(), &labels, at(now), &mut QueryCost::default());
                     let mut found: Vec<_> = found.iter().map(|silence| silence.id.clone()).collect();
                     found.sort();
                     let fitting = plain.values().filter(|s| s.silences_at(at(now)) && s.matches(&labels));
@@ -607,7 +607,7 @@ proptest! {
             }
 
             let states = |state| plain.values().filter(|s| s.state(at(now)) == state).count();
-            let counts = ledger.counts(at(now));
+            let counts = table.counts(at(now));
             let want = (states(State::Active) + fillers, states(State::Pending), states(State::Expired));
             prop_assert_eq!((counts.active, counts.pending, counts.expired), want);
         }
@@ -645,7 +645,7 @@ proptest! {
         ), 1..40),
     ) {
         let minutes = TimeDelta::minutes;
-        let mut ledger = Ledger::default();
+        let mut table = SilenceTable::default();
         let mut plain: BTreeMap<SilenceId, Silence> = BTreeMap::new();
         let mut now = at(1_000_000);
 
@@ -654,12 +654,12 @@ proptest! {
                 let starts_at = (now + minutes(starts_in)).timestamp();
                 let new = silence(&id.to_string(), &text, starts_at, starts_at + length * 60, 0);
                 plain.insert(new.id.clone(), new.clone());
-                ledger.put(Arc::new(new), now);
+                table.put(Arc::new(new), now);
             }
             now += minutes(passed);
             if collects {
                 plain.retain(|_, silence| silence.expires_at > now);
-                ledger.collect_garbage(now);
+                table.collect_garbage(now);
             }
 
             let labels = an_alert(alert);
@@ -672,10 +672,10 @@ proptest! {
             let last = counting.filter(|s| s.matches(&labels)).max_by_key(|s| (s.ends_at, &s.id)).map(|s| &s.id);
 
             // A flush calls this first.
-            let _ = ledger.silenced_by(labels.fingerprint(), &labels, now, &mut Work::default());
-            let calm = now.timestamp_millis() < ledger.none_ends_until().load(Ordering::Relaxed);
+            let _ = table.silenced_by(labels.fingerprint(), &labels, now, &mut QueryCost::default());
+            let calm = now.timestamp_millis() < table.none_ends_until().load(Ordering::Relaxed);
             prop_assert!(!calm || last.is_none());
-            prop_assert_eq!(ledger.lifted(&labels, notified, least, now).map(|s| &s.id), last);
+            prop_assert_eq!(table.lifted(&labels, notified, least, now).map(|s| &s.id), last);
         }
     }
 }

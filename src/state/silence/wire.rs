@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use prost_types::Timestamp;
 
-use super::model::{Act, Foreign, MatcherText, Silence, SilenceId, Update};
+use super::model::{Act, MatcherText, PreservedFields, Silence, SilenceId, Update};
 use crate::{
     alert::matcher::{MatchOp, Matcher, MatcherError},
     base::storage::{
@@ -121,8 +121,8 @@ pub fn size(silence: &Silence) -> usize {
 /// Converts `silence` to its protobuf message.
 #[must_use]
 pub fn message(silence: &Silence) -> MeshSilence {
-    let foreign = silence.foreign.as_deref();
-    let matcher_sets = match foreign.and_then(|foreign| foreign.broken.as_ref()) {
+    let preserved = silence.preserved.as_deref();
+    let matcher_sets = match preserved.and_then(|preserved| preserved.broken.as_ref()) {
         Some(broken) => broken.iter().map(|set| set_of_texts(set)).collect(),
         None => silence.matcher_sets.iter().map(|set| set_of_matchers(set)).collect::<Vec<_>>(),
     };
@@ -139,8 +139,9 @@ pub fn message(silence: &Silence) -> MeshSilence {
             comment: silence.comment.as_ref().to_owned(),
             annotations: silence.annotations.clone(),
             matcher_sets,
-            receiver_matcher_sets: foreign
-                .map_or_else(Vec::new, |foreign| foreign.receiver_sets.iter().map(|set| set_of_texts(set)).collect()),
+            receiver_matcher_sets: preserved.map_or_else(Vec::new, |preserved| {
+                preserved.receiver_sets.iter().map(|set| set_of_texts(set)).collect()
+            }),
             update: silence.update.as_deref().map(|update| UpdateMessage {
                 by: update.by.to_string(),
                 at: Some(from_time(update.at)),
@@ -179,8 +180,8 @@ pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
     };
 
     let receiver_sets: Vec<_> = silence.receiver_matcher_sets.into_iter().map(texts_of_set).collect();
-    let has_foreign = broken.is_some() || !receiver_sets.is_empty();
-    let foreign = has_foreign.then(|| Box::new(Foreign { broken, receiver_sets }));
+    let has_preserved = broken.is_some() || !receiver_sets.is_empty();
+    let preserved = has_preserved.then(|| Box::new(PreservedFields { broken, receiver_sets }));
 
     let (created_by, comment) = match silence.comments.into_iter().next() {
         Some(first) => (first.author, first.comment),
@@ -201,7 +202,7 @@ pub fn read(message: MeshSilence) -> Result<Silence, SnapshotError> {
             let act = Act::ALL.into_iter().find(|act| act.as_str() == update.act).unwrap_or(Act::Edited);
             Box::new(Update { by: update.by.into(), act, at: to_time(update.at.as_ref()) })
         }),
-        foreign,
+        preserved,
         may_acknowledge: true,
     })
 }

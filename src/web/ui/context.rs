@@ -14,7 +14,7 @@ use super::{
     snapshot::Snapshot,
 };
 use crate::{
-    alert::{Absence, Answered, Entry, Fingerprint, Labels, Phase, matcher::ParseMode},
+    alert::{Answered, Entry, Fingerprint, Labels, Phase, PostGaps, matcher::ParseMode},
     base::clock::Time,
     config::Config,
     history::{decision_log::Reader, shadow::ShadowLog},
@@ -94,7 +94,7 @@ impl<'a> Context<'a> {
             return Vec::new();
         }
 
-        let absence = Absence { answered: reached(&self.cluster()), ..self.handles.alerts.absence() };
+        let absence = PostGaps { answered: reached(&self.cluster()), ..self.handles.alerts.post_gaps() };
         let is_held = |entry: &&Entry| {
             !Phase::of(&entry.lock(), entry.source(), entry.grace_until(), &absence, self.snapshot.now).is_resolved()
         };

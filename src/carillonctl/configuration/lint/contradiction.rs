@@ -34,7 +34,7 @@ impl<'m> Contradiction<'m> {
         }
 
         let meant =
-            |matcher: &&Matcher| matcher.slip().map_or_else(|| matcher.expression(), |(_, meant)| meant.expression());
+            |matcher: &&Matcher| matcher.typo().map_or_else(|| matcher.expression(), |(_, meant)| meant.expression());
         let expressions: Vec<String> = self.0.iter().map(meant).collect();
         Matcher::new(MatchOp::Regex, self.0.first()?.name(), expressions.join("|")).ok()
     }

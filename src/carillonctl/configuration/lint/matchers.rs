@@ -2,7 +2,7 @@
 
 use super::findings::Lint;
 use crate::{
-    alert::matcher::{MatchOp, Matcher, Slip},
+    alert::matcher::{MatchOp, Matcher, MatcherTypo},
     carillonctl::configuration::note::Kind,
 };
 
@@ -18,12 +18,12 @@ impl Lint<'_> {
     }
 
     fn slip(&mut self, matcher: &Matcher, at: &str, key: &str) {
-        let Some((slip, meant)) = matcher.slip() else { return };
+        let Some((slip, meant)) = matcher.typo() else { return };
         let what = match slip {
-            Slip::Operator => "has a part of the operator in its value",
-            Slip::Quotes => "has quotes in its value",
-            Slip::PatternAsText => "compares the whole text: it is no regular expression",
-            Slip::Star => "has a * that only repeats the character before it",
+            MatcherTypo::Operator => "has a part of the operator in its value",
+            MatcherTypo::Quotes => "has quotes in its value",
+            MatcherTypo::PatternAsText => "compares the whole text: it is no regular expression",
+            MatcherTypo::Star => "has a * that only repeats the character before it",
         };
 
         let otherwise = matcher.deliberate().map(|same| format!(". If it is meant, write {same}")).unwrap_or_default();

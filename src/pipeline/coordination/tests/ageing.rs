@@ -163,7 +163,7 @@ async fn a_node_without_peers_frees_the_keys_of_its_digests() {
     world.silence(0, "Other").await;
 
     // Computing a digest for a time in the past expires no key, so the check itself frees nothing.
-    let held = world.node(0).whole.api.intake.persister.outbox().held().unwrap();
+    let held = world.node(0).whole.api.intake.persister.outbox().digests().unwrap();
     let are_empty = || [Kind::Log, Kind::Silence].map(|kind| held.digest(kind, Time::UNIX_EPOCH).is_empty());
     assert_eq!(are_empty(), [false, false]);
 

@@ -131,10 +131,10 @@ async fn an_open_group_moves_to_the_ticks_at_which_another_node_notified_it() {
     let (key, prior_entry) = w.nflog.all().remove(0);
     let delivered = Delivered {
         firing: prior_entry.histories().map(|(alert, _)| (alert, 1)).collect(),
-        seen: Some(prior_entry),
+        prior_entry: Some(prior_entry),
         due: w.time(24.0),
-        sent: w.time(24.0),
-        done: w.time(24.1),
+        requested_at: w.time(24.0),
+        answered_at: w.time(24.1),
         resolved: vec![],
         receiver_data: None,
         repeat_interval: Duration::from_secs(100),

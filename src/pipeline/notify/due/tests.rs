@@ -1,5 +1,5 @@
 use super::{super::owed::FailureKind, *};
-use crate::state::nflog::{Delivered, Fired, Known, ListedBatch, Writer};
+use crate::state::nflog::{Delivered, Fired, LatestEnd, ListedBatch, NodeHash};
 
 const WAIT: Duration = Duration::from_secs(30);
 
@@ -50,10 +50,10 @@ fn after_request(
 ) -> LogEntry {
     let resolved = snapshots.iter().filter(|snapshot| snapshot.phase.is_over()).map(AlertSnapshot::end);
     let delivered = Delivered {
-        seen: entry.cloned().map(std::sync::Arc::new),
+        prior_entry: entry.cloned().map(std::sync::Arc::new),
         due: at(requested_at),
-        sent: at(requested_at),
-        done: at(answered_at),
+        requested_at: at(requested_at),
+        answered_at: at(answered_at),
         firing: snapshots
             .iter()
             .filter(|snapshot| !snapshot.phase.is_over())
@@ -63,7 +63,7 @@ fn after_request(
         receiver_data: None,
         repeat_interval: WAIT,
     };
-    LogEntry::after(entry, &delivered, Writer::named(node), WAIT)
+    LogEntry::after(entry, &delivered, NodeHash::named(node), WAIT)
 }
 
 fn settings(send_resolved: bool) -> DedupSettings {
@@ -81,7 +81,7 @@ fn flush(tick: i64) -> Flush {
 #[test]
 fn only_an_unsilenced_end_closes_the_incident_of_a_silenced_alert_that_fires_or_is_in_its_grace_period() {
     let entry = history(&[(1, &[snapshot(1, None), snapshot(2, None)])]);
-    for phase in [Phase::Firing, Phase::Unconfirmed, Phase::Awaited] {
+    for phase in [Phase::Firing, Phase::Unconfirmed, Phase::InGrace] {
         let silenced = AlertSnapshot { phase, muting: Muting::UntilResolved, ..snapshot(2, None) };
         let reason_with =
             |muting| reason(Some(&entry), &[AlertSnapshot { muting, ..snapshot(1, Some(5)) }, silenced], true, 10);
@@ -194,7 +194,7 @@ fn an_end_that_was_flushed_at_its_acceptance_still_makes_the_next_start_a_new_fi
     let notified = history(&[(30, &[snapshot(1, None)]), (330, &[ended])]);
     assert_eq!(dedup_status_in(Some(&notified), &again), DedupStatus::NewFiring);
 
-    let end = Known { period: 1, explicit: true, ends_at: at(330) };
+    let end = LatestEnd { firing_number: 1, explicit: true, ends_at: at(330) };
     let noted = LogEntry::noted(Some(&history(&[(30, &[snapshot(1, None)])])), &[(AlertHash(1), end)], at(330), WAIT);
     assert_eq!(dedup_status_in(Some(&noted), &again), DedupStatus::NewFiring, "without `send_resolved`");
 }
@@ -375,8 +375,9 @@ fn a_held_alert_is_left_out_even_if_it_expired_later_than_the_notified_end() {
 fn an_expired_alert_that_may_have_been_notified_as_resolved_does_not_fire_while_a_peer_is_missing() {
     let expired = AlertSnapshot { phase: Phase::Expired, ..snapshot(1, Some(50)) };
     let mut concurrent = history(&[(60, &[expired])]).history(expired.hash).unwrap().clone();
-    let node_hash = Writer::named("other");
-    concurrent.fired = Some(Fired { done: at(60), writer: node_hash, sent: at(60), period: 1, saw: None });
+    let node_hash = NodeHash::named("other");
+    concurrent.fired =
+        Some(Fired { answered_at: at(60), node_hash, requested_at: at(60), firing_number: 1, saw: None });
     assert_eq!(concurrent.last_status(), LastStatus::Unsure);
 
     let held = AlertSnapshot { phase: Phase::Held, ..expired };
@@ -413,22 +414,22 @@ fn firing_again_is_notified_only_if_a_flush_has_seen_the_end() {
         DedupStatus::NewFiring
     );
 
-    let end = Known { period: 1, explicit: true, ends_at: at(50) };
+    let end = LatestEnd { firing_number: 1, explicit: true, ends_at: at(50) };
     let noted = LogEntry::noted(Some(&open), &[(AlertHash(1), end)], at(60), WAIT);
     assert_eq!(dedup_status_in(Some(&noted), &again), DedupStatus::NewFiring);
     assert!(says_firing(&noted) && noted.due_at == open.due_at, "nobody was notified");
 
     let delivered = Delivered {
-        seen: None,
+        prior_entry: None,
         due: at(90),
-        sent: at(91),
-        done: at(91),
+        requested_at: at(91),
+        answered_at: at(91),
         firing: vec![(AlertHash(1), 2)],
         resolved: vec![],
         receiver_data: None,
         repeat_interval: WAIT,
     };
-    let notified = LogEntry::after(Some(&noted), &delivered, Writer::named("n"), WAIT);
+    let notified = LogEntry::after(Some(&noted), &delivered, NodeHash::named("n"), WAIT);
     assert_eq!(dedup_status_in(Some(&notified), &again), DedupStatus::Firing);
 }
 
@@ -548,7 +549,7 @@ fn only_a_grace_period_keeps_another_alerts_end_from_closing_the_incident() {
     let beside = |phase| {
         reason(Some(&open), &[AlertSnapshot { phase, ..snapshot(1, Some(50)) }, snapshot(2, Some(50))], true, 90)
     };
-    assert_eq!([Phase::Awaited, Phase::Held].map(beside), [None, Some(Reason::AllAlertsResolved)]);
+    assert_eq!([Phase::InGrace, Phase::Held].map(beside), [None, Some(Reason::AllAlertsResolved)]);
 }
 
 #[tokio::test(start_paused = true)]

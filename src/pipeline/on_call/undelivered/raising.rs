@@ -87,7 +87,7 @@ impl AlarmRaiser<'_> {
     /// Returns the labels for a new alarm, with an id that makes them differ from those of all known alarms. The id is
     /// derived from the firing in `first`, so two nodes that raise an alarm for the same firing choose the same labels.
     fn new_labels(&self, first: &FailedFirstAttempt, title: &str) -> Option<Labels> {
-        let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().period);
+        let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().firing_number);
         let labels = |number: u64| {
             let id = format!("{:06x}", firing.wrapping_add(number) & 0xff_ffff);
             self.watched.alarm_labels(&[(ALERT_LABEL, title), (UNDELIVERED_ID, &id)])

@@ -402,7 +402,7 @@ impl Delivery {
             .max_by_key(|(at, _)| *at);
         let notified = notified.map(|(at, writer)| DeliveryState::Notified {
             at,
-            by: nodes.iter().find(|name| crate::state::nflog::Writer::named(name) == writer).cloned(),
+            by: nodes.iter().find(|name| crate::state::nflog::NodeHash::named(name) == writer).cloned(),
             unsent: 0,
         });
 

@@ -65,7 +65,7 @@ fn notification(job: &str) -> Notification {
         ends_at: None,
         updated_at: moment(),
         timeout: false,
-        period: 1,
+        firing_number: 1,
         accepted_at: moment(),
         explicit: false,
         zones: Default::default(),
