@@ -97,7 +97,7 @@ fn ulid(bits: u128) -> String {
     const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
     (0..26)
         .rev()
-        .filter_map(|place| DIGITS.get((bits >> (5 * place)) as usize % 32))
+        .filter_map(|index| DIGITS.get((bits >> (5 * index)) as usize % 32))
         .map(|&digit| char::from(digit))
         .collect()
 }
@@ -161,7 +161,7 @@ pub(super) fn status(
 
         let mut position = 0;
         let members = all.iter().map(|(member, program)| {
-            let place = member.is_live().then_some(position);
+            let live_position = member.is_live().then_some(position);
             position += u64::from(member.is_live());
             MemberStatus {
                 name: member.name.clone(),
@@ -170,7 +170,7 @@ pub(super) fn status(
                 version: member.version.clone(),
                 state: state_name(member.state),
                 is_self: member.is_self,
-                position: place,
+                position: live_position,
                 last_exchange: member.last_exchange,
                 round_trip: member.round_trip,
                 clock_offset: member.clock_offset,

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_end_a_link_is_encoded() {
+    fn characters_that_would_end_a_link_are_percent_encoded() {
         assert_eq!(external_url(Some("http://x/über alles|/"), 1).unwrap().text, "http://x/%C3%BCber%20alles%7C");
     }
 }

@@ -39,7 +39,7 @@ const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
 /// The port and the route prefix of this node's API. The Alertmanager that this node replaced had the same flags, so
 /// the remaining Alertmanagers probably have their API there too.
-pub(super) struct Place {
+pub(super) struct ApiLocation {
     pub port: u16,
     pub route_prefix: String,
 }
@@ -57,13 +57,13 @@ struct Handover {
     api: Arc<Api>,
     coordinator: Coordinator,
     client: Client,
-    place: Place,
+    api_location: ApiLocation,
     /// For each Alertmanager's name, whether it was ever seen with the same configuration file as this node.
     same_file: HashMap<String, bool>,
 }
 
 /// Starts the task that copies the Alertmanagers' alerts and takes them over. Dropping the result stops the task.
-pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
+pub(super) fn start(node: &Node, api_location: ApiLocation) -> JoinSet<()> {
     let mut task = JoinSet::new();
     let Some(coordinator) = node.opened.coordinator.clone() else { return task };
 
@@ -83,7 +83,7 @@ pub(super) fn start(node: &Node, place: Place) -> JoinSet<()> {
         match Client::new(&http, "handover", &options) {
             Ok(client) => {
                 let same_file = HashMap::new();
-                Handover { clock: options.clock, api, coordinator, client, place, same_file }.run().await;
+                Handover { clock: options.clock, api, coordinator, client, api_location, same_file }.run().await;
             }
             Err(error) => tracing::warn!(component = "cluster", %error, "cannot read Alertmanagers' alerts"),
         }
@@ -103,7 +103,7 @@ impl Handover {
         let began = self.clock.monotonic();
         let mut copy = None::<List>;
         let mut read_at = began;
-        let mut turn = 0;
+        let mut peer_index = 0;
 
         while let Some(view) = self.coordinator.view().filter(|view| view.live_alertmanagers().next().is_some()) {
             self.same_file.retain(|name, _| view.alertmanagers.iter().any(|one| one.name == *name));
@@ -112,7 +112,7 @@ impl Handover {
             // former peer's address.
             let peers: Vec<_> =
                 view.live_alertmanagers().filter(|one| view.configured.contains(&one.address)).collect();
-            if let Some(peer) = peers.get(turn % peers.len().max(1))
+            if let Some(peer) = peers.get(peer_index % peers.len().max(1))
                 && read_at <= self.clock.monotonic()
             {
                 let checked = self.check(peer).await;
@@ -126,7 +126,7 @@ impl Handover {
                     Ok(list) => copy = Some(list),
                     Err(error) => {
                         tracing::debug!(component = "cluster", peer = peer.name, error, "cannot read its alerts");
-                        turn += 1;
+                        peer_index += 1;
                         // The copy may have been read before this peer was known to have another file.
                         if self.same_file.get(&peer.name) == Some(&false) {
                             copy = copy.filter(|list| list.from != peer.name);
@@ -197,8 +197,8 @@ impl Handover {
     }
 
     async fn get(&self, peer: &Member, resource: &str, limit: Duration) -> Result<Bytes, String> {
-        let address = SocketAddr::new(peer.address.ip(), self.place.port);
-        let url = format!("http://{address}{}/{resource}", self.place.route_prefix);
+        let address = SocketAddr::new(peer.address.ip(), self.api_location.port);
+        let url = format!("http://{address}{}/{resource}", self.api_location.route_prefix);
         let request = Request { timeout: Some(limit), ..Request::get(url) };
 
         let response = self.client.fetch(request, self.api.body_bytes_max).await.map_err(|error| error.to_string())?;
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_compared_is_no_difference() {
+    fn a_missing_hash_or_expanded_variables_make_the_comparison_unknown() {
         for metrics in ["", "alertmanager_config_hash 0", "alertmanager_config_hash NaN"] {
             assert_eq!(has_same_file(metrics, &own("team", 7)), None, "{metrics}");
         }

@@ -151,9 +151,9 @@ async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError>
 
     let mut machine = Machine { open_files_max: descriptors::raise(), ..machine };
     let shadow = Shadow::prepare(&mut options, &mut machine).await?;
-    let Prepared { node, web, external_url, place } = prepare(options, machine, false).await?;
+    let Prepared { node, web, external_url, api_location } = prepare(options, machine, false).await?;
     let node = node.start().await?;
-    let reader = shadow.map_or_else(|| handover::start(&node, place), |shadow| shadow.start(&node));
+    let reader = shadow.map_or_else(|| handover::start(&node, api_location), |shadow| shadow.start(&node));
 
     let api = Arc::clone(&node.api);
     let env = &node.opened.env;
@@ -265,7 +265,7 @@ struct Prepared {
     node: Node,
     web: Web,
     external_url: String,
-    place: handover::Place,
+    api_location: handover::ApiLocation,
 }
 
 /// Does the steps of the start that precede joining the cluster: opens the data directory, binds the web server's
@@ -282,8 +282,8 @@ async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Resu
 
     let port = web.addresses().first().map_or(9093, SocketAddr::port);
     let external_url = external_url(options.web.external_url.as_deref(), port)?.text;
-    let place = handover::Place { port, route_prefix };
-    Ok(Prepared { node: Node::new(opened, &external_url)?, web, external_url, place })
+    let api_location = handover::ApiLocation { port, route_prefix };
+    Ok(Prepared { node: Node::new(opened, &external_url)?, web, external_url, api_location })
 }
 
 fn web_options(

@@ -22,7 +22,7 @@ use crate::{
     },
     cluster::ClusterError,
     config::server_flags::Options,
-    history::decision_log::{Reader, Room},
+    history::decision_log::{ReadLimiter, Reader},
     pipeline::{
         coordination::Coordinator,
         dispatch::{Dispatcher, DispatcherParts},
@@ -231,7 +231,7 @@ fn build_api(
         silences: Arc::clone(&opened.state.silences),
         intake: Intake {
             alerts: Arc::clone(&opened.state.alerts),
-            persister: opened.state.keeper.clone(),
+            persister: opened.state.persister.clone(),
             silences: Arc::clone(&opened.state.silences),
             dispatcher: dispatcher.clone(),
             metrics: Arc::clone(metrics),
@@ -243,7 +243,7 @@ fn build_api(
         shadow: shadow::log(opened),
         body_bytes_max: opened.env.memory.body,
         decisions: Reader::new(opened.decisions.clone(), &opened.name, coordinator.map(Coordinator::ask_peers))
-            .with_room(room_for_history(opened)),
+            .with_limiter(history_read_limiter(opened)),
         events: telemetry.events.clone(),
         tracer: machine.tracer.clone(),
         cluster: cluster_setup::status(coordinator, options.cluster.as_ref()),
@@ -300,9 +300,9 @@ fn refresh_before_scrapes(
     })
 }
 
-fn room_for_history(opened: &Opened) -> Room {
+fn history_read_limiter(opened: &Opened) -> ReadLimiter {
     let alerts = Arc::clone(&opened.state.alerts);
-    Room::within(move || alerts.memory_max())
+    ReadLimiter::within(move || alerts.memory_max())
 }
 
 #[cfg(test)]

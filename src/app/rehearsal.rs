@@ -116,7 +116,7 @@ pub fn rehearse(
     let (sender, events) = mpsc::sync_channel(256);
     let is_closed = Arc::<AtomicBool>::default();
     let clock = Clock::system();
-    let outlet = Outlet { sender, is_closed: Arc::clone(&is_closed) };
+    let sink = EventSink { sender, is_closed: Arc::clone(&is_closed) };
     let began = clock.monotonic();
     let failed = |error: std::io::Error| RehearsalError::Other(format!("the rehearsal cannot start: {error}"));
 
@@ -124,8 +124,8 @@ pub fn rehearse(
     std::thread::scope(|scope| {
         let player = std::thread::Builder::new().name("rehearsal".to_owned()).spawn_scoped(scope, move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-            let ending = Ending(outlet);
-            runtime.map_err(failed)?.block_on(play(loaded, mode, script, &ending.0))
+            let end_guard = EndGuard(sink);
+            runtime.map_err(failed)?.block_on(play(loaded, mode, script, &end_guard.0))
         });
         let player = player.map_err(failed)?;
 
@@ -211,12 +211,12 @@ pub fn joined(firings: &[Firing]) -> Vec<Firing> {
 
 /// The channel through which a rehearsal's events reach the listener. Sending `None` marks the end of the events.
 #[derive(Clone)]
-struct Outlet {
+struct EventSink {
     sender: SyncSender<Option<Event>>,
     is_closed: Arc<AtomicBool>,
 }
 
-impl Outlet {
+impl EventSink {
     fn send(&self, event: Option<Event>) {
         // Sending fails if the listener has stopped the rehearsal.
         drop(self.sender.send(event));
@@ -224,9 +224,9 @@ impl Outlet {
 }
 
 /// A guard that marks the end of the events when it is dropped, even after a panic.
-struct Ending(Outlet);
+struct EndGuard(EventSink);
 
-impl Drop for Ending {
+impl Drop for EndGuard {
     fn drop(&mut self) {
         self.0.send(None);
     }
@@ -234,13 +234,13 @@ impl Drop for Ending {
 
 struct Recorder {
     integration: IntegrationConfig,
-    outlet: Outlet,
+    sink: EventSink,
 }
 
 impl Notifier for Recorder {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         let sent = Sent { integration: self.integration.clone(), notification: notification.clone() };
-        self.outlet.send(Some(Event::Sent(Box::new(sent))));
+        self.sink.send(Some(Event::Sent(Box::new(sent))));
         Box::pin(std::future::ready(Ok(Receipt::default())))
     }
 }
@@ -283,16 +283,16 @@ fn renews(silence: &ScriptedSilence) -> bool {
     silence.comment.starts_with(ACK_PREFIX) || Schedule::parse(&silence.comment).is_ok_and(|found| found.is_some())
 }
 
-async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, outlet: &Outlet) -> Result<(), RehearsalError> {
+async fn play(loaded: &Loaded, mode: ParseMode, script: &Script, sink: &EventSink) -> Result<(), RehearsalError> {
     let clock = Clock::simulated(script.start - AHEAD);
-    let node = open(&clock, mode, script, isolated(loaded), outlet)?.start().await?;
+    let node = open(&clock, mode, script, isolated(loaded), sink)?.start().await?;
     let firings = joined(&script.firings);
     let mut ids: HashMap<usize, SilenceId> = HashMap::new();
 
     for (at, step) in steps(script, &firings) {
         // A runtime polls this future before its tasks, so a step comes before the flushes of its moment.
         while clock.now() < at {
-            if outlet.is_closed.load(Ordering::Relaxed) {
+            if sink.is_closed.load(Ordering::Relaxed) {
                 return Ok(());
             }
             tokio::time::sleep_until(clock.instant_of(at.min(clock.now() + STRIDE))).await;
@@ -324,7 +324,7 @@ fn open(
     mode: ParseMode,
     script: &Script,
     file: Loaded,
-    outlet: &Outlet,
+    sink: &EventSink,
 ) -> Result<Node, RehearsalError> {
     let feature = match mode {
         ParseMode::Classic => "classic-mode",
@@ -335,12 +335,12 @@ fn open(
     let mut options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.to_string()))?;
     options.silences_send_resolved = script.silences_send_resolved;
 
-    let sent = outlet.clone();
-    let decided = outlet.clone();
+    let sent = sink.clone();
+    let decided = sink.clone();
     let machine = Machine {
         config: Arc::new(move |_, _| Ok(file.clone())),
         notifiers: Arc::new(move |_, config, _| {
-            Ok(Arc::new(Recorder { integration: config.clone(), outlet: sent.clone() }))
+            Ok(Arc::new(Recorder { integration: config.clone(), sink: sent.clone() }))
         }),
         ..Machine::in_memory(clock.clone(), 0, MemoryDisk::new(), String::new)
     };

@@ -166,8 +166,8 @@ impl Planner {
         for warning in loaded.warnings.iter().chain(&loaded.absent_files) {
             tracing::warn!(component = "configuration", "{warning}");
         }
-        for (place, advice) in config::ending_services(config) {
-            tracing::warn!(component = "configuration", "{place}: {advice}");
+        for (location, advice) in config::ending_services(config) {
+            tracing::warn!(component = "configuration", "{location}: {advice}");
         }
         warn_of_routes(&config.route);
         for (route, fault) in WatchFault::all(config) {
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_in_a_file_counts() {
+    fn the_hash_changes_with_the_address_in_a_url_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let with = |url: &str| {
             std::fs::write(file.path(), url).unwrap();

@@ -18,7 +18,7 @@ pub struct State {
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub nflog: Arc<Nflog>,
-    pub keeper: AlertPersister,
+    pub persister: AlertPersister,
     /// The hashes of the running configuration, by which peers see whether theirs is the same.
     pub config_hash: Arc<ConfigHashes>,
 }
@@ -62,7 +62,7 @@ impl State {
             },
             clock,
         ));
-        let keeper = AlertPersister::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
+        let persister = AlertPersister::open(store.clone(), outbox.clone(), &alerts, &nflog, clock.now())?;
 
         if let Some(written_at) = nflog.replaced_snapshots() {
             let gone = silences.follow_snapshot(written_at);
@@ -74,7 +74,7 @@ impl State {
             nflog.forget_marker();
         }
 
-        Ok(State { alerts, silences, nflog, keeper, config_hash: Arc::default() })
+        Ok(State { alerts, silences, nflog, persister, config_hash: Arc::default() })
     }
 
     /// Returns handles to the same state, for replication to and from the peers.
@@ -84,7 +84,7 @@ impl State {
             silences: Arc::clone(&self.silences),
             nflog: Arc::clone(&self.nflog),
             alerts: Arc::clone(&self.alerts),
-            persister: self.keeper.clone(),
+            persister: self.persister.clone(),
             config_hash: Arc::clone(&self.config_hash),
         }
     }

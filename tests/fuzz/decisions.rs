@@ -81,7 +81,7 @@ fn decision(rng: &mut Rng) -> Decision {
     decision.log = rng.one_in(3).then_some(Logged { notifications: u64::MAX, at });
     decision.attempt = rng.one_in(3).then(|| Attempt {
         number: 1,
-        sent: at,
+        requested_at: at,
         took: Duration::MAX,
         error: rng.one_in(2).then(|| word(rng).repeat(rng.below(2_000))),
         kind: None,

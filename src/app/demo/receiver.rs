@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_node_sends_is_read() {
+    fn a_webhook_body_yields_its_node_status_and_alert() {
         let body = br#"{"externalURL":"http://x","status":"firing","groupLabels":{"alertname":"a"}}"#;
         let received = read(body).unwrap();
         assert_eq!((received.node, received.status, received.alert), ("http://x".into(), "firing".into(), "a".into()));

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Alertmanager's first notification of a firing to one integration, which Carillon has not matched yet.
-pub struct Page<'a> {
+pub struct TheirNotification<'a> {
     pub firing: &'a Firing,
     pub receiver: &'a str,
     pub integration: &'a str,
@@ -23,7 +23,7 @@ pub struct Page<'a> {
     pub is_near_reload: bool,
 }
 
-impl Page<'_> {
+impl TheirNotification<'_> {
     pub fn cause(&self, routing: &Routing, api: &Api, now: Time) -> Option<Cause> {
         let [ours, theirs] = [&routing.our_router, &routing.their_router].map(|router| {
             let all = router.targets(&self.firing.labels).into_iter();

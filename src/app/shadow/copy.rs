@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The lifetime of a copied alert. It exceeds the longest time between two readings, so a copy never expires by itself.
-const LIFE: TimeDelta = TimeDelta::minutes(6);
+const LIFETIME: TimeDelta = TimeDelta::minutes(6);
 /// How long after a restart of Alertmanager a sender may still post again an alert that the restart has lost.
 const REPOST_MAX: TimeDelta = TimeDelta::minutes(5);
 const BATCH_MAX: usize = 2000;
@@ -89,7 +89,7 @@ impl Copier {
             match before.get(&entry.fingerprint()) {
                 Some(&known @ (started_at, end)) if started_at != state.started_at && may_return(end) => {
                     self.alerts.insert(entry.fingerprint(), known);
-                    post_again(api, &entry.alert(), now + LIFE, now);
+                    post_again(api, &entry.alert(), now + LIFETIME, now);
                     keeps_some = true;
                 }
                 // The shadow has raised this alarm itself, so Alertmanager never lists it.
@@ -105,7 +105,7 @@ impl Copier {
     /// Extends the lifetime of all copied alerts, so that none expires while Alertmanager does not answer.
     pub fn keep_alive(&self, api: &Api, now: Time) {
         for entry in self.alerts.keys().filter_map(|alert| api.alerts.get(*alert)) {
-            post_again(api, &entry.alert(), now + LIFE, now);
+            post_again(api, &entry.alert(), now + LIFETIME, now);
         }
     }
 
@@ -156,7 +156,7 @@ fn post_listed(alerts: &[ListedAlert], api: &Api, now: Time) -> Result<(), Troub
         let batch: Vec<_> = part
             .iter()
             .filter(|alert| !alert.labels.is_empty())
-            .map(|it| posted(&it.labels, &it.annotations, &it.generator_url, it.starts_at.min(now), now + LIFE))
+            .map(|it| posted(&it.labels, &it.annotations, &it.generator_url, it.starts_at.min(now), now + LIFETIME))
             .collect();
         refused += api.intake.accept(&batch, now);
     }

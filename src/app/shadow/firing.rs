@@ -29,18 +29,18 @@ pub struct Firing {
     pub is_old: bool,
     pub has_changed: bool,
     lag: TimeDelta,
-    pub watches: Vec<Watch>,
+    pub watches: Vec<ReceiverWatch>,
 }
 
 /// The state of a firing at one receiver.
-pub struct Watch {
+pub struct ReceiverWatch {
     pub receiver: Arc<str>,
     pub paths: Vec<Path>,
     /// The shortest [`flush_time`] of the routes to this receiver. `slowest` is the longest.
     quickest: TimeDelta,
     slowest: TimeDelta,
     timing: Timing,
-    pub outlets: Vec<Outlet>,
+    pub integration_watches: Vec<IntegrationWatch>,
 }
 
 /// A route of Alertmanager's configuration that the alert matches, with the alert's group on that route.
@@ -53,7 +53,7 @@ pub struct Path {
 
 /// The state of a firing at one integration: whether and when each of the two programs has notified it.
 #[derive(Default)]
-pub struct Outlet {
+pub struct IntegrationWatch {
     pub name: String,
     pub theirs: Side,
     pub ours: Side,
@@ -66,34 +66,34 @@ pub struct Outlet {
 /// What one of the two programs has sent to one integration about a firing.
 #[derive(Clone, Copy, Default)]
 pub struct Side {
-    pub paged_at: Option<Time>,
+    pub notified_at: Option<Time>,
     /// Whether the program may take this firing for the continuation of an earlier one that it has already notified.
     pub continues: bool,
     /// Whether the program may have notified the alert as firing, and is not known to have notified it as resolved.
-    pub is_open: bool,
+    pub may_be_firing: bool,
 }
 
 impl Side {
     fn continuing(continues: bool) -> Self {
-        Side { paged_at: None, continues, is_open: continues }
+        Side { notified_at: None, continues, may_be_firing: continues }
     }
 
     /// Records a notification at the time `at`, and returns whether it is the program's first for this firing.
     pub fn notify(&mut self, at: Time) -> bool {
-        let is_first = self.paged_at.is_none();
-        self.paged_at.get_or_insert(at);
-        self.is_open = true;
+        let is_first = self.notified_at.is_none();
+        self.notified_at.get_or_insert(at);
+        self.may_be_firing = true;
         is_first
     }
 }
 
 fn find_or_add<T>(list: &mut Vec<T>, is_it: impl Fn(&T) -> bool, new: impl FnOnce() -> T) -> &mut T {
-    let place = list.iter().position(is_it).unwrap_or(list.len());
-    if place == list.len() {
+    let index = list.iter().position(is_it).unwrap_or(list.len());
+    if index == list.len() {
         list.reserve_exact(1);
         list.push(new());
     }
-    &mut list[place]
+    &mut list[index]
 }
 
 impl Firing {
@@ -139,14 +139,14 @@ impl Firing {
         }
     }
 
-    pub fn watch(&mut self, receiver: &Arc<str>) -> &mut Watch {
-        let new = || Watch {
+    pub fn watch(&mut self, receiver: &Arc<str>) -> &mut ReceiverWatch {
+        let new = || ReceiverWatch {
             receiver: Arc::clone(receiver),
             paths: Vec::new(),
             quickest: TimeDelta::zero(),
             slowest: TimeDelta::zero(),
             timing: Timing::default(),
-            outlets: Vec::new(),
+            integration_watches: Vec::new(),
         };
         find_or_add(&mut self.watches, |watch| watch.receiver == *receiver, new)
     }
@@ -169,21 +169,21 @@ impl Firing {
             // Carillon's copy may have fired for longer than the alert in an Alertmanager that was down.
             let was_just_listed = self.from - before.listed_at - before.lag <= old.slowest;
 
-            for outlet in &old.outlets {
-                let new = self.watch(&old.receiver).outlet(&outlet.name);
-                new.theirs = Side::continuing(outlet.theirs.is_open && was_just_listed);
-                new.ours = Side::continuing(outlet.ours.is_open && (is_short_pause || is_held));
+            for integration_watch in &old.integration_watches {
+                let new = self.watch(&old.receiver).integration_watch(&integration_watch.name);
+                new.theirs = Side::continuing(integration_watch.theirs.may_be_firing && was_just_listed);
+                new.ours = Side::continuing(integration_watch.ours.may_be_firing && (is_short_pause || is_held));
             }
         }
     }
 
     /// Assumes that Carillon may already have notified this firing. This is for a firing whose beginning was not seen.
-    pub fn doubt_past(&mut self, routing: &Routing) {
+    pub fn assume_maybe_notified(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             for name in routing.our_integrations(&watch.receiver) {
-                let outlet = watch.outlet(&name);
-                outlet.ours = Side::continuing(true);
-                outlet.theirs.is_open |= self.is_old;
+                let integration_watch = watch.integration_watch(&name);
+                integration_watch.ours = Side::continuing(true);
+                integration_watch.theirs.may_be_firing |= self.is_old;
             }
         }
     }
@@ -227,9 +227,11 @@ impl Firing {
             return None;
         }
 
-        let is_paged = |it: &Outlet| it.theirs.paged_at.is_some() || (it.ours.paged_at.is_some() && !self.is_old);
-        let paged: Vec<&Watch> = self.watches.iter().filter(|watch| watch.outlets.iter().any(is_paged)).collect();
-        if paged.is_empty() {
+        let is_notified =
+            |it: &IntegrationWatch| it.theirs.notified_at.is_some() || (it.ours.notified_at.is_some() && !self.is_old);
+        let notified: Vec<&ReceiverWatch> =
+            self.watches.iter().filter(|watch| watch.integration_watches.iter().any(is_notified)).collect();
+        if notified.is_empty() {
             return None;
         }
 
@@ -240,15 +242,15 @@ impl Firing {
             active_since: self.active_since,
             active_seconds: self.active_seconds,
             is_old: self.is_old,
-            receivers: paged.iter().map(|watch| (watch.receiver.to_string(), watch.notices(self.lag))).collect(),
+            receivers: notified.iter().map(|watch| (watch.receiver.to_string(), watch.notices(self.lag))).collect(),
         })
     }
 }
 
-impl Watch {
-    pub fn outlet(&mut self, name: &str) -> &mut Outlet {
-        let new = || Outlet { name: name.to_owned(), ..Outlet::default() };
-        find_or_add(&mut self.outlets, |outlet| outlet.name == name, new)
+impl ReceiverWatch {
+    pub fn integration_watch(&mut self, name: &str) -> &mut IntegrationWatch {
+        let new = || IntegrationWatch { name: name.to_owned(), ..IntegrationWatch::default() };
+        find_or_add(&mut self.integration_watches, |integration_watch| integration_watch.name == name, new)
     }
 
     fn add_flush_time(&mut self, time: TimeDelta) {
@@ -279,9 +281,9 @@ impl Watch {
             ..Notices::default()
         };
 
-        for Outlet { name, theirs, ours, cause, deliberate, stale_repeat } in &self.outlets {
-            notices.alertmanager.extend(theirs.paged_at.map(|at| (name.clone(), at)));
-            notices.carillon.extend(ours.paged_at.map(|at| (name.clone(), at)));
+        for IntegrationWatch { name, theirs, ours, cause, deliberate, stale_repeat } in &self.integration_watches {
+            notices.alertmanager.extend(theirs.notified_at.map(|at| (name.clone(), at)));
+            notices.carillon.extend(ours.notified_at.map(|at| (name.clone(), at)));
             notices.causes.extend(cause.map(|cause| (name.clone(), cause)));
             notices.deliberate.extend(deliberate.map(|difference| (name.clone(), difference)));
             notices.stale_repeats.extend(stale_repeat.map(|at| (name.clone(), at)));

@@ -59,7 +59,7 @@ pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
     let options = &opened.env.options;
     Some(Arc::new(ShadowLog {
         of: options.shadow.as_ref()?.shown_url.clone(),
-        standing: Mutex::default(),
+        status: Mutex::default(),
         disk: Arc::clone(opened.store.disk()),
         limits: DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max },
     }))
@@ -118,7 +118,7 @@ impl Shadow {
         let mut task = JoinSet::new();
         let Some(log) = node.api.shadow.clone() else { return task };
 
-        log.standing.lock().lacks_login = self.lacks_login;
+        log.status.lock().lacks_login = self.lacks_login;
         if let Err(error) = log.note_source() {
             tracing::error!(component = "shadow", err = %error, "Alertmanager's URL cannot be written");
         }

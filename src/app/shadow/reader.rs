@@ -20,7 +20,7 @@ use crate::{
         blocking,
         clock::{Time, delta},
     },
-    history::shadow::{Likeness, Line, Reading, ShadowLog},
+    history::shadow::{ConfigMatch, Line, Reading, ShadowLog},
     state::nflog::Nflog,
     web::api::Api,
 };
@@ -159,7 +159,7 @@ impl Reader {
         }
 
         let routing = Arc::new(blocking::run(|| Routing::new(ours, Arc::clone(&state.config), self.api.mode)));
-        if let Likeness::Different(parts) = &routing.likeness {
+        if let ConfigMatch::Different(parts) = &routing.config_match {
             tracing::warn!(component = "shadow", "the two configurations differ in their {parts}");
         }
         if self.routing.replace(Arc::clone(&routing)).is_some() {
@@ -182,9 +182,9 @@ impl Reader {
             self.api.metrics.limit_reached_total.with_label_values(&["shadow"]).inc();
         }
 
-        let mut standing = self.log.standing.lock();
-        standing.trouble = trouble.map(Trouble::to_string);
-        standing.is_out_of_date = matches!(trouble, Some(Trouble::Unreachable(_)));
+        let mut status = self.log.status.lock();
+        status.trouble = trouble.map(Trouble::to_string);
+        status.is_out_of_date = matches!(trouble, Some(Trouble::Unreachable(_)));
     }
 
     /// Writes the reading and all changes to the record. Writes nothing if nothing has changed and the last reading was
@@ -195,7 +195,7 @@ impl Reader {
             at: if begins_gap { self.read_at.unwrap_or(now) } else { now },
             is_first: self.written.is_none(),
             trouble: trouble.map(Trouble::to_string),
-            configurations: self.routing.as_ref().map(|routing| routing.likeness.clone()).unwrap_or_default(),
+            configurations: self.routing.as_ref().map(|routing| routing.config_match.clone()).unwrap_or_default(),
         };
 
         let last = self.written.as_ref().filter(|last| last.trouble == reading.trouble);

@@ -16,7 +16,7 @@ use crate::{
     base::clock::{Time, delta},
     config::{self, Config, InhibitRule, LoadOptions, Route},
     go::yaml,
-    history::shadow::Likeness,
+    history::shadow::ConfigMatch,
     pipeline::Router,
 };
 
@@ -37,7 +37,7 @@ pub struct Routing {
     pub theirs: Arc<Config>,
     pub our_router: Router,
     pub their_router: Router,
-    pub likeness: Likeness,
+    pub config_match: ConfigMatch,
     their_text: Arc<str>,
     their_integrations: Integrations,
     /// The keys of Carillon's routes at or below a `group_by: []`. Alertmanager's status omits an empty `group_by`, so
@@ -55,14 +55,14 @@ impl Routing {
             ungrouped: ungrouped(&ours.route),
             theirs,
             ours,
-            likeness: Likeness::Unreadable,
+            config_match: ConfigMatch::Unreadable,
             their_text,
             their_integrations: Integrations::new(),
         };
 
         if let Some((_, integrations)) = read {
             routing.their_integrations = integrations;
-            routing.likeness = routing.compare();
+            routing.config_match = routing.compare();
         }
         routing
     }
@@ -90,10 +90,11 @@ impl Routing {
 
     /// Whether Alertmanager is known to have the inhibition `rule` too.
     pub fn they_share(&self, rule: &InhibitRule) -> bool {
-        self.likeness != Likeness::Unreadable && self.theirs.inhibit_rules.iter().any(|it| terms(it) == terms(rule))
+        self.config_match != ConfigMatch::Unreadable
+            && self.theirs.inhibit_rules.iter().any(|it| rule_definition(it) == rule_definition(rule))
     }
 
-    fn compare(&self) -> Likeness {
+    fn compare(&self) -> ConfigMatch {
         let Routing { ours, theirs, their_integrations, .. } = self;
         let mut our_integrations = Integrations::new();
         for receiver in &ours.receivers {
@@ -104,12 +105,15 @@ impl Routing {
         let parts = [
             ("routes", self.is_same_route(&ours.route, &theirs.route)),
             ("integrations", our_integrations == *their_integrations),
-            ("inhibition rules", ours.inhibit_rules.iter().map(terms).eq(theirs.inhibit_rules.iter().map(terms))),
+            (
+                "inhibition rules",
+                ours.inhibit_rules.iter().map(rule_definition).eq(theirs.inhibit_rules.iter().map(rule_definition)),
+            ),
             ("time intervals", ours.time_intervals == theirs.time_intervals),
         ];
 
         let different: Vec<&str> = parts.iter().filter(|(_, is_same)| !is_same).map(|(name, _)| *name).collect();
-        if different.is_empty() { Likeness::Same } else { Likeness::Different(different.join(" and ")) }
+        if different.is_empty() { ConfigMatch::Same } else { ConfigMatch::Different(different.join(" and ")) }
     }
 
     fn is_same_route(&self, ours: &Route, theirs: &Route) -> bool {
@@ -129,7 +133,7 @@ impl Routing {
 }
 
 /// Returns the parts of `rule` that decide which alerts it inhibits.
-fn terms(rule: &InhibitRule) -> (&Matchers, &Matchers, &[String]) {
+fn rule_definition(rule: &InhibitRule) -> (&Matchers, &Matchers, &[String]) {
     (&rule.source, &rule.target, &rule.equal)
 }
 
@@ -202,14 +206,14 @@ time_intervals: [{name: night, time_intervals: [{years: ['2030'], times: [{start
         config::parse(text, Path::new(""), &LoadOptions::default()).unwrap()
     }
 
-    fn likeness(status: &str) -> Likeness {
-        Routing::new(load(FILE).config, status.into(), ParseMode::default()).likeness
+    fn config_match(status: &str) -> ConfigMatch {
+        Routing::new(load(FILE).config, status.into(), ParseMode::default()).config_match
     }
 
     #[test]
     fn the_part_in_which_the_configurations_differ_is_named() {
-        assert_eq!(likeness(&load(FILE).original), Likeness::Same);
-        assert_eq!(likeness(""), Likeness::Unreadable);
+        assert_eq!(config_match(&load(FILE).original), ConfigMatch::Same);
+        assert_eq!(config_match(""), ConfigMatch::Unreadable);
 
         for (old, new, part) in [
             ("1m", "2m", "routes"),
@@ -220,7 +224,7 @@ time_intervals: [{name: night, time_intervals: [{years: ['2030'], times: [{start
             ("05:00", "06:00", "time intervals"),
         ] {
             let status = load(&FILE.replace(old, new)).original;
-            assert_eq!(likeness(&status), Likeness::Different(part.to_owned()), "{new}");
+            assert_eq!(config_match(&status), ConfigMatch::Different(part.to_owned()), "{new}");
         }
     }
 
@@ -230,7 +234,7 @@ time_intervals: [{name: night, time_intervals: [{years: ['2030'], times: [{start
         let random = Random::seeded(1);
         for _ in 0..300 {
             let length = random.next_u64() as usize % FILE.trim_end().len();
-            assert_ne!(likeness(&FILE[..length]), Likeness::Same, "{length}");
+            assert_ne!(config_match(&FILE[..length]), ConfigMatch::Same, "{length}");
         }
     }
 }

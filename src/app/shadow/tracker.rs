@@ -8,7 +8,7 @@ use std::{
 use chrono::TimeDelta;
 
 use super::{
-    cause::{Page, acknowledged_at},
+    cause::{TheirNotification, acknowledged_at},
     firing::Firing,
     routing::{GroupId, Routing, flush_time, integration_name},
     source::{ListedAlert, Log, Logged, State},
@@ -144,7 +144,7 @@ impl Tracker {
             let mut firing = Firing::new(&alert.labels, alert.starts_at, round.routing, round.lag, round.now);
             firing.is_old = true;
             firing.listed_at = alert.updated_at.min(round.now - round.lag);
-            firing.doubt_past(round.routing);
+            firing.assume_maybe_notified(round.routing);
             self.firings.insert(AlertHash::of(&alert.labels), firing);
         }
     }
@@ -173,7 +173,7 @@ impl Tracker {
             }
 
             if firing.is_old || round.follows_gap {
-                firing.doubt_past(routing);
+                firing.assume_maybe_notified(routing);
             } else {
                 let ours = routing.our_router.targets(&alert.labels);
                 let is_ours = |group: GroupId| ours.iter().any(|route| routing.group_of(route, &alert.labels) == group);
@@ -229,9 +229,11 @@ impl Tracker {
 
         for firing in self.firings.values_mut().filter(|firing| firing.has_changed && is_muted(firing)) {
             let Some(since) = acknowledged_at(firing, round.api, round.now) else { continue };
-            for outlet in firing.watches.iter_mut().flat_map(|watch| &mut watch.outlets) {
-                if outlet.theirs.paged_at.is_none() && outlet.ours.paged_at >= Some(since + round.lag) {
-                    outlet.deliberate = Some(Deliberate::NewFiringUnderAcknowledgement);
+            for integration_watch in firing.watches.iter_mut().flat_map(|watch| &mut watch.integration_watches) {
+                if integration_watch.theirs.notified_at.is_none()
+                    && integration_watch.ours.notified_at >= Some(since + round.lag)
+                {
+                    integration_watch.deliberate = Some(Deliberate::NewFiringUnderAcknowledgement);
                 }
             }
         }
@@ -253,8 +255,8 @@ impl Tracker {
             }
 
             let integration = integration_name(&key.integration, key.index);
-            let strangers = self.note_entry(key, &integration, entry, last, round);
-            let count = strangers.into_iter().filter(|alert| counted.insert((&key.receiver, *alert))).count();
+            let unfollowed = self.note_entry(key, &integration, entry, last, round);
+            let count = unfollowed.into_iter().filter(|alert| counted.insert((&key.receiver, *alert))).count();
             if count > 0 {
                 let group = key.group_key.to_string();
                 let receiver = key.receiver.to_string();
@@ -279,13 +281,13 @@ impl Tracker {
     ) -> Vec<u64> {
         let is_near_reload = self.reloaded_at.is_some_and(|reload| entry.at - reload < DELIVERY_MAX);
         let reset_at = self.reloaded_at.or(self.began_at);
-        let mut strangers = Vec::new();
+        let mut unfollowed = Vec::new();
 
         for &alert in &entry.firing {
             let is_repeated = last.is_some_and(|last| last.has(alert));
             let Some(firing) = self.firings.get_mut(&AlertHash(alert)) else {
                 if !is_repeated || !self.is_full {
-                    strangers.push(alert);
+                    unfollowed.push(alert);
                 }
                 continue;
             };
@@ -293,37 +295,39 @@ impl Tracker {
             let is_old = firing.is_old;
             let is_over = firing.until.is_some_and(|until| until < entry.at);
             let may_be_stale = self.watched.is_some_and(|watched| may_be_stale(firing, entry, watched));
-            let outlet = firing.watch(&key.receiver).outlet(integration);
-            if is_repeated && (is_old || outlet.theirs.continues) {
+            let integration_watch = firing.watch(&key.receiver).integration_watch(integration);
+            if is_repeated && (is_old || integration_watch.theirs.continues) {
                 continue;
             }
-            if !outlet.theirs.notify(entry.at) {
+            if !integration_watch.theirs.notify(entry.at) {
                 if !is_over || is_repeated {
                     continue;
                 }
 
                 if may_be_stale {
-                    outlet.stale_repeat.get_or_insert(entry.at);
+                    integration_watch.stale_repeat.get_or_insert(entry.at);
                     firing.has_changed = true;
                 } else {
-                    strangers.push(alert);
+                    unfollowed.push(alert);
                 }
                 continue;
             }
 
-            if outlet.ours.paged_at.is_none() && outlet.cause.is_none() {
-                outlet.ours.continues |= round.is_left_open(key, AlertHash(alert), reset_at);
-                let page = Page { firing, receiver: &key.receiver, integration, at: entry.at, is_near_reload };
-                let cause = page.cause(round.routing, round.api, round.now);
-                let deliberate = cause.and_then(|cause| page.deliberate(cause, round.routing, round.api, round.now));
+            if integration_watch.ours.notified_at.is_none() && integration_watch.cause.is_none() {
+                integration_watch.ours.continues |= round.is_left_open(key, AlertHash(alert), reset_at);
+                let notification =
+                    TheirNotification { firing, receiver: &key.receiver, integration, at: entry.at, is_near_reload };
+                let cause = notification.cause(round.routing, round.api, round.now);
+                let deliberate =
+                    cause.and_then(|cause| notification.deliberate(cause, round.routing, round.api, round.now));
 
-                let outlet = firing.watch(&key.receiver).outlet(integration);
-                outlet.cause = cause;
-                outlet.deliberate = deliberate;
+                let integration_watch = firing.watch(&key.receiver).integration_watch(integration);
+                integration_watch.cause = cause;
+                integration_watch.deliberate = deliberate;
             }
             firing.has_changed = true;
         }
-        strangers
+        unfollowed
     }
 
     /// Records that Carillon would have sent the notification `sent` to the integration in `key`.
@@ -337,15 +341,16 @@ impl Tracker {
             let starts_at = firing.starts_at;
             let watch = firing.watch(&sent.receiver);
             let has_other_groups = watch.paths.len() > 1;
-            let outlet = watch.outlet(&integration);
+            let integration_watch = watch.integration_watch(&integration);
 
             if alert.resolved_at(sent.now) {
-                outlet.ours.is_open &= has_other_groups;
-            } else if outlet.ours.notify(sent.now) {
-                if outlet.theirs.paged_at.is_none() {
+                integration_watch.ours.may_be_firing &= has_other_groups;
+            } else if integration_watch.ours.notify(sent.now) {
+                if integration_watch.theirs.notified_at.is_none() {
                     let logged = their_entry.filter(|entry| entry.has(hash.0));
-                    outlet.cause = logged.map(|_| Cause::StillLogged);
-                    outlet.deliberate = logged.filter(|entry| entry.at < starts_at).map(|_| Deliberate::NewFiring);
+                    integration_watch.cause = logged.map(|_| Cause::StillLogged);
+                    integration_watch.deliberate =
+                        logged.filter(|entry| entry.at < starts_at).map(|_| Deliberate::NewFiring);
                 }
                 firing.has_changed = true;
             }
@@ -356,11 +361,11 @@ impl Tracker {
     pub fn note_unbuilt(&mut self, unsent: &Notification, integration: &str) {
         for alert in unsent.alerts.iter().filter(|alert| !alert.resolved_at(unsent.now)) {
             let Some(firing) = self.firings.get_mut(&AlertHash::of(&alert.labels)) else { continue };
-            let outlet = firing.watch(&unsent.receiver).outlet(integration);
+            let integration_watch = firing.watch(&unsent.receiver).integration_watch(integration);
 
-            if outlet.ours.paged_at.is_none() && outlet.cause != Some(Cause::NoMessage) {
-                outlet.cause = Some(Cause::NoMessage);
-                outlet.deliberate = None;
+            if integration_watch.ours.notified_at.is_none() && integration_watch.cause != Some(Cause::NoMessage) {
+                integration_watch.cause = Some(Cause::NoMessage);
+                integration_watch.deliberate = None;
                 firing.has_changed = true;
             }
         }

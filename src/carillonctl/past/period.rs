@@ -7,7 +7,7 @@ use crate::{
     },
     carillonctl::error::CtlError,
     go::text::{parse_prometheus_duration, parse_time},
-    history::account::report::Terms,
+    history::account::report::ReportOptions,
 };
 
 /// The flags of `report` and `replay`.
@@ -34,8 +34,8 @@ pub struct PeriodArgs {
 }
 
 impl PeriodArgs {
-    pub fn terms(&self) -> Result<Terms, CtlError> {
-        let terms = Terms::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
+    pub fn terms(&self) -> Result<ReportOptions, CtlError> {
+        let terms = ReportOptions::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
         terms.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
     }
 }

@@ -10,7 +10,7 @@ use crate::{
         table::Table, terminal::wrapped,
     },
     history::{
-        account::report::{Report, Terms},
+        account::report::{Report, ReportOptions},
         shadow::{Comparison, Difference, Tally},
     },
 };
@@ -70,7 +70,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
 }
 
 /// Returns the query parameters that select the alerts and receivers of the report, and say how they are counted.
-fn selection(args: &ReportArgs, terms: &Terms, context: &Context) -> Result<Vec<Pair>, CtlError> {
+fn selection(args: &ReportArgs, terms: &ReportOptions, context: &Context) -> Result<Vec<Pair>, CtlError> {
     let period = &args.period;
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
 
@@ -84,7 +84,7 @@ fn selection(args: &ReportArgs, terms: &Terms, context: &Context) -> Result<Vec<
     Ok(query)
 }
 
-pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) -> Result<(), CtlError> {
+pub(super) fn print_period(report: &Report, terms: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(
         out,
         "{} to {} ({}). Night is {}.",
@@ -100,7 +100,7 @@ pub(super) fn print_period(report: &Report, terms: &Terms, out: &mut dyn Write) 
     Ok(())
 }
 
-fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
+fn print_shadow(shadow: &Comparison, terms: &ReportOptions, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
     let trouble = shadow.trouble.as_ref().map(|why| format!("Notifications are not being compared now: {why}."));
     for text in trouble.iter().chain(&shadow.remarks(terms)).chain(&shadow.gaps) {
@@ -131,7 +131,7 @@ fn print_shadow(shadow: &Comparison, terms: &Terms, form: Output, out: &mut dyn 
     Ok(writeln!(out, "\nWhat Carillon would have sent:")?)
 }
 
-fn print_difference(one: &Difference, terms: &Terms, out: &mut dyn Write) -> Result<(), CtlError> {
+fn print_difference(one: &Difference, terms: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
     if let Some(unseen) = &one.unseen {
         return Ok(writeln!(out, "{unseen}\n    {}", one.text(terms))?);
     }

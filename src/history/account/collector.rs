@@ -8,11 +8,11 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Account, Failure, Firing, Gap, Mute, NeverDelivered, Notified, Past, Target, footprint};
+use super::{AlertTimeline, Failure, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target, footprint};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
-    history::decision_log::{ACCOUNT_BYTES_MAX, Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
+    history::decision_log::{Alert, Decision, HISTORY_BYTES_MAX, NodeAnswer, Outcome, Query, Status, Why},
 };
 
 /// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
@@ -22,7 +22,7 @@ const PAUSE: TimeDelta = TimeDelta::hours(1);
 
 pub struct Collector {
     query: Query,
-    account: Account,
+    history: MergedHistory,
     targets: HashSet<Arc<Target>>,
     /// The estimated size of the history in bytes. It grows with each decision, and is recomputed at `bytes_max`.
     bytes: usize,
@@ -33,8 +33,12 @@ impl Collector {
     #[must_use]
     pub fn new(query: &Query, now: Time) -> Self {
         let until = query.until.map_or(now, |until| until.min(now));
-        let account = Account { from: query.since.unwrap_or(Time::UNIX_EPOCH).min(until), until, ..Account::default() };
-        Collector { query: query.clone(), account, targets: HashSet::new(), bytes: 0, bytes_max: ACCOUNT_BYTES_MAX }
+        let history = MergedHistory {
+            from: query.since.unwrap_or(Time::UNIX_EPOCH).min(until),
+            until,
+            ..MergedHistory::default()
+        };
+        Collector { query: query.clone(), history, targets: HashSet::new(), bytes: 0, bytes_max: HISTORY_BYTES_MAX }
     }
 
     /// Limits the history to `bytes_max` bytes. Beyond that size, the oldest part of the period is dropped.
@@ -44,7 +48,7 @@ impl Collector {
 
     /// Returns the start of the history's period. Older decisions are ignored.
     pub(super) fn begins(&self) -> Time {
-        self.account.from
+        self.history.from
     }
 
     pub(super) fn is_large(&self) -> bool {
@@ -54,7 +58,7 @@ impl Collector {
     pub fn add(&mut self, decision: &Decision) {
         let at = decision.log.map_or(decision.at, |log| log.at);
         let is_for_it = self.query.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&decision.receiver));
-        if decision.last.max(at) < self.account.from || at > self.account.until || !is_for_it {
+        if decision.last.max(at) < self.history.from || at > self.history.until || !is_for_it {
             return;
         }
 
@@ -64,8 +68,8 @@ impl Collector {
         };
         let alerts: Vec<&Alert> = decision.alerts.iter().filter(is_wanted).collect();
         let may_be_unlisted = decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none());
-        if may_be_unlisted && !self.account.gaps.contains(&Gap::Unlisted) {
-            self.account.gaps.push(Gap::Unlisted);
+        if may_be_unlisted && !self.history.gaps.contains(&Gap::Unlisted) {
+            self.history.gaps.push(Gap::Unlisted);
         }
 
         for alert in &alerts {
@@ -74,7 +78,7 @@ impl Collector {
         if decision.why == Why::NeverDelivered {
             self.add_never_delivered(decision, at, &alerts);
         }
-        if matches!(decision.outcome, Outcome::Notified | Outcome::Failed) || decision.is_witnessed() {
+        if matches!(decision.outcome, Outcome::Notified | Outcome::Failed) || decision.is_peer_notification() {
             self.add_attempt(decision, at, &alerts);
         }
 
@@ -84,28 +88,33 @@ impl Collector {
     }
 
     fn add_alert(&mut self, decision: &Decision, alert: &Alert) {
-        let past = self.account.alerts.entry(alert.fingerprint).or_insert_with(|| {
+        let timeline = self.history.alerts.entry(alert.fingerprint).or_insert_with(|| {
             let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
             self.bytes += footprint::alert(&labels);
-            Past { labels, firings: Vec::with_capacity(1), mutes: Vec::new(), receivers: Vec::with_capacity(1) }
+            AlertTimeline {
+                labels,
+                firings: Vec::with_capacity(1),
+                mutes: Vec::new(),
+                receivers: Vec::with_capacity(1),
+            }
         });
 
-        match past.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
+        match timeline.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
             Some((_, last)) => *last = decision.last.max(*last),
             None => {
                 self.bytes += footprint::RECEIVER;
-                past.receivers.push((Arc::clone(&decision.receiver), decision.last));
+                timeline.receivers.push((Arc::clone(&decision.receiver), decision.last));
             }
         }
 
         let is_exact = alert.starts_at.is_some();
         let end = if is_exact { alert.ends_at } else { (alert.status == Status::Resolved).then_some(decision.at) };
-        let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, seen: decision.last, is_exact };
-        match past.firings.binary_search_by_key(&firing.start, |known| known.start) {
-            Ok(index) => past.firings[index].absorb(firing),
+        let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, last_seen: decision.last, is_exact };
+        match timeline.firings.binary_search_by_key(&firing.start, |known| known.start) {
+            Ok(index) => timeline.firings[index].absorb(firing),
             Err(index) => {
                 self.bytes += footprint::FIRING;
-                past.firings.insert(index, firing);
+                timeline.firings.insert(index, firing);
             }
         }
 
@@ -120,15 +129,15 @@ impl Collector {
                 && mute.from - PAUSE <= decision.last
                 && decision.at <= mute.last + PAUSE
         };
-        if let Some(mute) = past.mutes.iter_mut().rev().find(is_same) {
+        if let Some(mute) = timeline.mutes.iter_mut().rev().find(is_same) {
             mute.from = mute.from.min(decision.at);
             mute.last = mute.last.max(decision.last);
         } else {
             self.bytes += footprint::mute(by);
-            if past.mutes.is_empty() {
-                past.mutes.reserve_exact(1);
+            if timeline.mutes.is_empty() {
+                timeline.mutes.reserve_exact(1);
             }
-            past.mutes.push(Mute {
+            timeline.mutes.push(Mute {
                 from: decision.at,
                 last: decision.last,
                 receiver: Arc::clone(&decision.receiver),
@@ -159,7 +168,7 @@ impl Collector {
         let Some(target) = self.target(decision) else { return };
 
         self.bytes += alerts.len() * footprint::NEVER_DELIVERED;
-        self.account.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
+        self.history.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
             at,
             target: Arc::clone(&target),
             alert: alert.fingerprint,
@@ -195,11 +204,12 @@ impl Collector {
                 delivered_at: None,
             };
             self.bytes += footprint::failure(&failure);
-            self.account.failures.push(failure);
+            self.history.failures.push(failure);
             return;
         }
 
-        let sender = if decision.is_witnessed() { decision.claim.as_ref().map(|claim| &claim.holder) } else { None };
+        let sending_node =
+            if decision.is_peer_notification() { decision.claim.as_ref().map(|claim| &claim.holder) } else { None };
         let is_unfiltered =
             self.query.fingerprint.is_none() && self.query.matchers.is_empty() && self.query.words.is_empty();
         let unlisted_may_fire = is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0;
@@ -210,7 +220,7 @@ impl Collector {
         let notified = Notified {
             at,
             target,
-            node: Arc::clone(sender.unwrap_or(&decision.node)),
+            node: Arc::clone(sending_node.unwrap_or(&decision.node)),
             why: decision.why,
             is_firing: firing.iter().any(|alert| cut.binary_search(alert).is_err()) || unlisted_may_fire,
             firing,
@@ -218,26 +228,26 @@ impl Collector {
             cut,
             is_shortened: decision.attempt.as_ref().is_some_and(|attempt| attempt.is_shortened()),
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
-            fault: error,
+            degradation: error,
             silence_ended: decision.silence_ended.clone(),
-            is_witnessed: sender.is_some(),
+            is_recorded_by_peer: sending_node.is_some(),
         };
 
         self.bytes += footprint::notification(&notified);
-        self.account.notifications.push(notified);
+        self.history.notifications.push(notified);
     }
 
     /// Sorts the notifications and keeps one record of each: that of the sending node, or else the peer's record with
     /// the most alerts. The peers' records differ, because each lists only the alerts that the peer still had.
-    fn settle_notifications(&mut self) {
-        let all = &mut self.account.notifications;
+    fn dedup_notifications(&mut self) {
+        let all = &mut self.history.notifications;
         all.sort_unstable_by(|a, b| a.at.cmp(&b.at).then_with(|| a.order().cmp(&b.order())));
-        all.dedup_by(|other, kept| other.is_witnessed && other.at == kept.at && other.target == kept.target);
+        all.dedup_by(|other, kept| other.is_recorded_by_peer && other.at == kept.at && other.target == kept.target);
     }
 
     /// Removes duplicate records, and then the oldest events, until at least an eighth of `bytes_max` is free.
     fn make_room(&mut self) {
-        self.settle_notifications();
+        self.dedup_notifications();
         self.count_bytes();
 
         while self.bytes > self.bytes_max / 8 * 7
@@ -250,13 +260,14 @@ impl Collector {
 
     fn count_bytes(&mut self) {
         let targets: usize = self.targets.iter().map(|target| footprint::target(target)).sum();
-        self.bytes = footprint::account(&self.account) + targets;
+        self.bytes = footprint::history(&self.history) + targets;
     }
 
     /// Returns the time by which the oldest sixteenth of the events had ended, or `None` if there are no events.
     fn end_of_oldest_events(&self) -> Option<Time> {
-        let Account { alerts, notifications, failures, .. } = &self.account;
-        let mut times: Vec<Time> = alerts.values().flat_map(|past| &past.firings).map(|firing| firing.seen).collect();
+        let MergedHistory { alerts, notifications, failures, .. } = &self.history;
+        let mut times: Vec<Time> =
+            alerts.values().flat_map(|timeline| &timeline.firings).map(|firing| firing.last_seen).collect();
         times.extend(notifications.iter().map(|notified| notified.at));
         times.extend(failures.iter().map(|failure| failure.last));
 
@@ -266,21 +277,21 @@ impl Collector {
 
     /// Drops the events that ended before `from`, and notes that the history was too large.
     fn cut(&mut self, from: Time) {
-        let account = &mut self.account;
-        account.notifications.retain(|notified| notified.at >= from);
-        account.failures.retain(|failure| failure.last >= from);
-        account.never_delivered.retain(|lost| lost.at >= from);
-        account.alerts.retain(|_, past| {
-            past.firings.retain(|firing| firing.seen >= from);
-            past.mutes.retain(|mute| mute.last >= from);
-            past.receivers.retain(|(_, last)| *last >= from);
-            !past.firings.is_empty()
+        let history = &mut self.history;
+        history.notifications.retain(|notified| notified.at >= from);
+        history.failures.retain(|failure| failure.last >= from);
+        history.never_delivered.retain(|lost| lost.at >= from);
+        history.alerts.retain(|_, timeline| {
+            timeline.firings.retain(|firing| firing.last_seen >= from);
+            timeline.mutes.retain(|mute| mute.last >= from);
+            timeline.receivers.retain(|(_, last)| *last >= from);
+            !timeline.firings.is_empty()
         });
         self.targets.retain(|target| Arc::strong_count(target) > 1);
 
-        account.from = from.max(account.from);
-        if !account.gaps.contains(&Gap::TooLarge) {
-            account.gaps.push(Gap::TooLarge);
+        history.from = from.max(history.from);
+        if !history.gaps.contains(&Gap::TooLarge) {
+            history.gaps.push(Gap::TooLarge);
         }
     }
 
@@ -288,28 +299,29 @@ impl Collector {
     ///
     /// `nodes` says how each node answered, which determines the gaps. If it is empty, no node counts as missing.
     #[must_use]
-    pub fn finish(mut self, nodes: &[NodeAnswer]) -> Account {
-        self.settle_notifications();
-        let mut account = self.account;
-        account.note_gaps(nodes);
-        account.notifications.retain(|notified| notified.at >= account.from);
+    pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
+        self.dedup_notifications();
+        let mut history = self.history;
+        history.note_gaps(nodes);
+        history.notifications.retain(|notified| notified.at >= history.from);
 
-        for past in account.alerts.values_mut() {
-            past.firings = joined(&past.firings);
+        for timeline in history.alerts.values_mut() {
+            timeline.firings = joined(&timeline.firings);
         }
 
         let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
-        for (index, notified) in account.notifications.iter().enumerate() {
+        for (index, notified) in history.notifications.iter().enumerate() {
             by_target.entry(Arc::as_ptr(&notified.target)).or_default().push(index);
         }
 
-        let mut failures = runs(std::mem::take(&mut account.failures), &account.notifications, &by_target);
+        let mut failures = joined_failures(std::mem::take(&mut history.failures), &history.notifications, &by_target);
         for failure in &mut failures {
-            failure.delivered_before = delivered_before(failure, &account, &by_target);
+            failure.delivered_before = delivered_before(failure, &history, &by_target);
         }
-        account.failures = failures;
-        account.never_delivered = each_once(std::mem::take(&mut account.never_delivered), &account, &by_target);
-        account
+        history.failures = failures;
+        history.never_delivered =
+            dedup_never_delivered(std::mem::take(&mut history.never_delivered), &history, &by_target);
+        history
     }
 }
 
@@ -323,7 +335,7 @@ impl Notified {
     /// Returns the sort key among records with the same time. The best record of a notification sorts first.
     fn order(&self) -> impl Ord {
         let size = (self.firing.len(), self.resolved.len());
-        (self.target.order(), self.is_witnessed, Reverse(size), &self.node, &self.firing, &self.resolved)
+        (self.target.order(), self.is_recorded_by_peer, Reverse(size), &self.node, &self.firing, &self.resolved)
     }
 }
 
@@ -331,9 +343,9 @@ impl Firing {
     /// Merges `other`, another record of the same firing, into this one. The later record decides the end, but a record
     /// with an end also wins over one without an end that is less than [`STALE`] later.
     fn absorb(&mut self, other: Firing) {
-        let weight = |firing: &Firing| firing.seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
+        let weight = |firing: &Firing| firing.last_seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
         let end = if weight(&other) > weight(self) { other.end } else { self.end };
-        *self = Firing { end, seen: self.seen.max(other.seen), ..*self };
+        *self = Firing { end, last_seen: self.last_seen.max(other.last_seen), ..*self };
     }
 }
 
@@ -343,10 +355,10 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
     let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
     for firing in sorted {
         match all.last_mut() {
-            Some(last) if firing.is_exact && firing.start < last.end.unwrap_or(last.seen) => last.absorb(*firing),
+            Some(last) if firing.is_exact && firing.start < last.end.unwrap_or(last.last_seen) => last.absorb(*firing),
             Some(last) if !firing.is_exact && (last.end.is_none() || firing.end.is_some()) => {
                 last.end = last.end.or(firing.end);
-                last.seen = firing.seen;
+                last.last_seen = firing.last_seen;
             }
             _ => all.push(*firing),
         }
@@ -359,23 +371,24 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
 ///
 /// Every node records a firing that it gives up, even a node that was partitioned while another one delivered the
 /// firing.
-fn each_once(
+fn dedup_never_delivered(
     mut all: Vec<NeverDelivered>,
-    account: &Account,
+    history: &MergedHistory,
     by_target: &HashMap<*const Target, Vec<usize>>,
 ) -> Vec<NeverDelivered> {
     all.sort_by(|a, b| (a.at, a.target.order()).cmp(&(b.at, b.target.order())));
 
     let mut seen = HashSet::new();
     all.retain_mut(|lost| {
-        let Some(past) = account.alerts.get(&lost.alert) else { return false };
-        let Some(firing) = past.firing_at(lost.start) else { return false };
+        let Some(timeline) = history.alerts.get(&lost.alert) else { return false };
+        let Some(firing) = timeline.firing_at(lost.start) else { return false };
         lost.start = firing.start;
 
         let indices = by_target.get(&Arc::as_ptr(&lost.target)).map(Vec::as_slice).unwrap_or_default();
-        let first = indices.partition_point(|index| account.notifications[*index].at < firing.start);
-        let later = indices[first..].iter().map(|index| &account.notifications[*index]);
-        let mut during = later.take_while(|sent| sent.at <= lost.at + STALE && past.firing_at(sent.at) == Some(firing));
+        let first = indices.partition_point(|index| history.notifications[*index].at < firing.start);
+        let later = indices[first..].iter().map(|index| &history.notifications[*index]);
+        let mut during =
+            later.take_while(|sent| sent.at <= lost.at + STALE && timeline.firing_at(sent.at) == Some(firing));
 
         let is_first = seen.insert((Arc::as_ptr(&lost.target), lost.alert, lost.start));
         is_first && !during.any(|sent| sent.firing.contains(&lost.alert))
@@ -385,7 +398,7 @@ fn each_once(
 
 /// Joins the `failures` of each target between two of its notifications into one, and sets `delivered_at` if a retry
 /// succeeded.
-fn runs(
+fn joined_failures(
     mut failures: Vec<Failure>,
     notifications: &[Notified],
     by_target: &HashMap<*const Target, Vec<usize>>,
@@ -430,15 +443,15 @@ fn runs(
 /// Returns the alerts of `failure` whose firing an earlier notification had already delivered to the same target.
 fn delivered_before(
     failure: &Failure,
-    account: &Account,
+    history: &MergedHistory,
     by_target: &HashMap<*const Target, Vec<usize>>,
 ) -> Vec<Fingerprint> {
-    let all = &account.notifications;
+    let all = &history.notifications;
     let indices = by_target.get(&Arc::as_ptr(&failure.target)).map(Vec::as_slice).unwrap_or_default();
     let earlier = &indices[..indices.partition_point(|index| all[*index].at <= failure.from)];
 
     let was_delivered = |alert: &Fingerprint| {
-        let Some(firing) = account.alerts.get(alert).and_then(|past| past.firing_at(failure.last)) else {
+        let Some(firing) = history.alerts.get(alert).and_then(|timeline| timeline.firing_at(failure.last)) else {
             return false;
         };
         let mut of_firing = earlier.iter().rev().map(|index| &all[*index]).take_while(|sent| sent.at >= firing.start);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified, Past};
+use super::{AlertTimeline, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -30,21 +30,21 @@ pub enum What<'a> {
     Resolved(&'a Firing),
 }
 
-impl Account {
+impl MergedHistory {
     /// Returns the events of `alert`, oldest first. `silences` are the silences that match the alert.
     #[must_use]
     pub fn events<'a>(&'a self, alert: Fingerprint, silences: &'a [Arc<Silence>]) -> Vec<Event<'a>> {
-        let Some(past) = self.alerts.get(&alert) else { return Vec::new() };
+        let Some(timeline) = self.alerts.get(&alert) else { return Vec::new() };
         let mut events = Vec::new();
         let mut add = |at: Time, what| events.push(Event { at, what });
 
-        for firing in &past.firings {
+        for firing in &timeline.firings {
             add(firing.start, What::Fired(firing));
             if let Some(end) = firing.end {
                 add(end, What::Resolved(firing));
             }
         }
-        self.muting_events(past, silences, &mut add);
+        self.muting_events(timeline, silences, &mut add);
         self.delivery_events(alert, &mut add);
 
         events.sort_by_key(|event| event.at);
@@ -53,30 +53,35 @@ impl Account {
 
     /// Passes to `add` the start and end of each of `silences` that covered a firing, and each period of muting that
     /// none of these silences explains.
-    fn muting_events<'a>(&self, past: &'a Past, silences: &'a [Arc<Silence>], mut add: impl FnMut(Time, What<'a>)) {
-        let is_last = |firing: &Firing| past.firings.last() == Some(firing);
-        let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.seen });
+    fn muting_events<'a>(
+        &self,
+        timeline: &'a AlertTimeline,
+        silences: &'a [Arc<Silence>],
+        mut add: impl FnMut(Time, What<'a>),
+    ) {
+        let is_last = |firing: &Firing| timeline.firings.last() == Some(firing);
+        let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.last_seen });
 
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
             // The log has the end of a firing in whole seconds. For a silence that starts within that last second, only
             // a flush that it muted shows that it came before the end.
             let is_this = |id: &Arc<str>| silence.id.as_str() == &**id;
             let has_muted =
-                past.mutes.iter().any(|mute| matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_this)));
+                timeline.mutes.iter().any(|mute| matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_this)));
             let from =
                 if has_muted { chrono::SubsecRound::trunc_subsecs(silence.starts_at, 0) } else { silence.starts_at };
             let covered = |firing: &&Firing| firing.start < silence.ends_at && from <= end(firing);
-            let Some(first) = past.firings.iter().find(covered) else { continue };
+            let Some(first) = timeline.firings.iter().find(covered) else { continue };
 
             add(silence.starts_at.min(end(first)).max(first.start), What::Silenced(silence));
-            if past.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
+            if timeline.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
                 add(silence.ends_at, What::SilenceEnded(silence));
             }
         }
 
-        let is_told = |id: &Arc<str>| silences.iter().any(|silence| silence.id.as_str() == &**id);
-        for mute in &past.mutes {
-            if !matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_told)) {
+        let is_listed = |id: &Arc<str>| silences.iter().any(|silence| silence.id.as_str() == &**id);
+        for mute in &timeline.mutes {
+            if !matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_listed)) {
                 add(mute.from, What::Muted(mute));
             }
         }

@@ -1,7 +1,7 @@
 //! Estimates how many bytes the parts of a [`MergedHistory`] take. The estimates include spare capacity, and what a web
 //! page or a report builds from each part.
 
-use super::{Account, Failure, Firing, Mute, NeverDelivered, Notified, Past, Target};
+use super::{AlertTimeline, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified, Target};
 use crate::{alert::Labels, history::decision_log::Muted};
 
 /// The bytes for one firing. A report also keeps each firing in a table and in a list.
@@ -11,7 +11,7 @@ pub const RECEIVER: usize = 200;
 pub const NEVER_DELIVERED: usize = 3 * size_of::<NeverDelivered>();
 
 pub fn alert(labels: &Labels) -> usize {
-    2 * size_of::<Past>() + labels.size()
+    2 * size_of::<AlertTimeline>() + labels.size()
 }
 
 pub fn mute(by: &Muted) -> usize {
@@ -30,7 +30,7 @@ pub fn target(target: &Target) -> usize {
 
 pub fn notification(sent: &Notified) -> usize {
     let alerts = size_of_val(&*sent.firing) + size_of_val(&*sent.resolved) + size_of_val(&*sent.cut);
-    size_of::<Notified>() * 3 / 2 + alerts + sent.fault.as_deref().map_or(0, str::len)
+    size_of::<Notified>() * 3 / 2 + alerts + sent.degradation.as_deref().map_or(0, str::len)
 }
 
 pub fn failure(failure: &Failure) -> usize {
@@ -40,14 +40,14 @@ pub fn failure(failure: &Failure) -> usize {
 }
 
 /// Returns the bytes for all of `history` except its targets, which are shared and which the collector counts.
-pub fn account(account: &Account) -> usize {
-    let past = |past: &Past| {
-        let mutes: usize = past.mutes.iter().map(|each| mute(&each.by)).sum();
-        alert(&past.labels) + past.firings.len() * FIRING + past.receivers.len() * RECEIVER + mutes
+pub fn history(history: &MergedHistory) -> usize {
+    let timeline = |timeline: &AlertTimeline| {
+        let mutes: usize = timeline.mutes.iter().map(|each| mute(&each.by)).sum();
+        alert(&timeline.labels) + timeline.firings.len() * FIRING + timeline.receivers.len() * RECEIVER + mutes
     };
 
-    account.alerts.values().map(past).sum::<usize>()
-        + account.notifications.iter().map(notification).sum::<usize>()
-        + account.failures.iter().map(failure).sum::<usize>()
-        + account.never_delivered.len() * NEVER_DELIVERED
+    history.alerts.values().map(timeline).sum::<usize>()
+        + history.notifications.iter().map(notification).sum::<usize>()
+        + history.failures.iter().map(failure).sum::<usize>()
+        + history.never_delivered.len() * NEVER_DELIVERED
 }

@@ -23,7 +23,7 @@ pub use self::{
     collector::Collector,
     events::{Event, What},
 };
-use super::decision_log::{Answered, Decision, Muted, NodeAnswer, Query, Reader, Slot, Turn, Why};
+use super::decision_log::{Answered, Decision, HistoryPermit, Muted, NodeAnswer, Query, Reader, Slot, Why};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name, own::is_drill_alert},
     base::{allocator, blocking, clock::Time},
@@ -36,7 +36,7 @@ pub const FLAPPING_FROM: usize = 3;
 
 /// The firings, notifications and failures of one period, merged from the decision logs of all nodes.
 #[derive(Debug, Default)]
-pub struct Account {
+pub struct MergedHistory {
     /// The start of the period. It is later than requested if the logs do not reach back that far, or if the history
     /// was too large. [`MergedHistory::gaps`] then says why.
     pub from: Time,
@@ -46,11 +46,11 @@ pub struct Account {
     pub failures: Vec<Failure>,
     /// The firings that were never delivered, oldest first, with one entry for each firing and target.
     pub never_delivered: Vec<NeverDelivered>,
-    pub alerts: FingerprintMap<Past>,
+    pub alerts: FingerprintMap<AlertTimeline>,
     pub gaps: Vec<Gap>,
     /// The permit that keeps other histories from being read until this one is dropped. `None` if this history was not
     /// read from the logs.
-    pub turn: Option<Turn>,
+    pub permit: Option<HistoryPermit>,
 }
 
 /// A way in which a [`MergedHistory`] is incomplete.
@@ -97,10 +97,10 @@ pub struct Notified {
     /// The duration of the request, or `None` if the sending node's record is missing.
     pub took: Option<Duration>,
     /// How the message differed from the configured one, such as by a failed template. `None` if it did not differ.
-    pub fault: Option<Box<str>>,
+    pub degradation: Option<Box<str>>,
     pub silence_ended: Option<Arc<str>>,
     /// Whether this record comes from a peer of the sending node, which only saw the entry in the notification log.
-    is_witnessed: bool,
+    is_recorded_by_peer: bool,
 }
 
 /// A series of failed attempts to notify one target, on any of the nodes.
@@ -133,7 +133,7 @@ pub struct NeverDelivered {
 
 /// The history of one alert: when it fired, when it was muted, and which receivers it was routed to.
 #[derive(Debug)]
-pub struct Past {
+pub struct AlertTimeline {
     pub labels: Labels,
     /// The alert's firings, oldest first.
     pub firings: Vec<Firing>,
@@ -148,7 +148,7 @@ pub struct Firing {
     /// The end of the firing, or `None` if no flush saw it end.
     pub end: Option<Time>,
     /// The time of the last flush that had this firing.
-    pub seen: Time,
+    pub last_seen: Time,
     /// Whether `start` and `end` are the alert's own times. Older records lack these, so the times of flushes are used.
     pub is_exact: bool,
 }
@@ -162,19 +162,19 @@ pub struct Mute {
     pub by: Arc<Muted>,
 }
 
-impl Account {
+impl MergedHistory {
     /// Reads the history of the alerts, receivers and period that `query` selects, from all nodes that answer.
     pub async fn read(reader: &Reader, query: &Query, now: Time) -> Self {
-        Self::read_with(reader, reader.room().turn().await, query, now, |_| {}).await
+        Self::read_with(reader, reader.limiter().history_permit().await, query, now, |_| {}).await
     }
 
     /// Drops this history and reads another one for `query`, without releasing the permit in between.
     pub async fn replace(mut self, reader: &Reader, query: &Query, now: Time) -> Self {
-        let turn = self.turn.take();
+        let permit = self.permit.take();
         drop(self);
 
-        match turn {
-            Some(turn) => Self::read_with(reader, turn, query, now, |_| {}).await,
+        match permit {
+            Some(permit) => Self::read_with(reader, permit, query, now, |_| {}).await,
             None => Self::read(reader, query, now).await,
         }
     }
@@ -183,12 +183,12 @@ impl Account {
     /// `also`.
     pub async fn read_with(
         reader: &Reader,
-        turn: Turn,
+        permit: HistoryPermit,
         query: &Query,
         now: Time,
         mut also: impl FnMut(&Decision),
     ) -> Self {
-        let mut collector = Collector::new(query, now).within(turn.bytes_max);
+        let mut collector = Collector::new(query, now).within(permit.bytes_max);
         // Read beyond the period, because a node may record a peer's notification only at its own next flush.
         let wider = Query { until: query.until.map(|until| until + TimeDelta::minutes(15)), ..query.clone() };
         let add = |decision: Decision| {
@@ -198,7 +198,7 @@ impl Account {
         };
         let nodes = reader.all(&wider, add).await;
 
-        let account = if collector.is_large() {
+        let history = if collector.is_large() {
             blocking::run(|| {
                 // Release the memory of the files that were read, which the allocator would not reuse for what follows.
                 allocator::purge();
@@ -207,7 +207,7 @@ impl Account {
         } else {
             collector.finish(&nodes)
         };
-        Account { turn: Some(turn), ..account }
+        MergedHistory { permit: Some(permit), ..history }
     }
 
     /// Returns the last failure of each integration of each receiver, unless a successful notification followed it.
@@ -233,7 +233,7 @@ impl Account {
     /// Removes the notifications of heartbeat alerts and of drills (`carillonctl cluster drill`), and returns how many
     /// of them had a firing alert. The failures of drills are removed too, but those of heartbeats stay.
     pub fn leave_out_heartbeats(&mut self) -> usize {
-        let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|past| &past.labels);
+        let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|timeline| &timeline.labels);
         let is_drill = |alert: &Fingerprint| labels(alert).is_some_and(is_drill_alert);
         self.failures.retain(|failure| failure.alerts.is_empty() || !failure.alerts.iter().all(is_drill));
         self.never_delivered.retain(|firing| !is_drill(&firing.alert));
@@ -252,16 +252,20 @@ impl Account {
         let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
         let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);
         // Older releases date their first file slightly later than its first decision.
-        let oldest =
-            self.notifications.iter().filter(|sent| !sent.is_witnessed).map(|sent| sent.at).fold(oldest, Time::min);
+        let oldest = self
+            .notifications
+            .iter()
+            .filter(|sent| !sent.is_recorded_by_peer)
+            .map(|sent| sent.at)
+            .fold(oldest, Time::min);
         if oldest > self.from && !nodes.is_empty() {
             self.from = oldest;
             self.gaps.retain(|gap| *gap != Gap::TooLarge);
             self.gaps.push(Gap::Short);
         }
 
-        let witnessed = self.notifications.iter().filter(|sent| sent.is_witnessed).map(|sent| sent.at);
-        if let Some(first) = witnessed.filter(|at| *at >= self.from).min() {
+        let recorded_by_peers = self.notifications.iter().filter(|sent| sent.is_recorded_by_peer).map(|sent| sent.at);
+        if let Some(first) = recorded_by_peers.filter(|at| *at >= self.from).min() {
             let younger =
                 nodes.iter().filter(|node| node.state == Answered::Yes && node.oldest.is_none_or(|at| at > first));
             self.gaps.extend(younger.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
@@ -271,10 +275,11 @@ impl Account {
         self.gaps.extend(missing.map(|node| Gap::Node(Arc::clone(&node.node), node.state)));
 
         // A node that has left the cluster is not asked, but its log is missing just the same.
-        let witnessed = self.notifications.iter().filter(|sent| sent.is_witnessed && sent.at >= self.from);
-        let mut gone: BTreeSet<&Arc<str>> = witnessed.map(|sent| &sent.node).collect();
-        gone.retain(|sender| !nodes.is_empty() && nodes.iter().all(|node| node.node != **sender));
-        self.gaps.extend(gone.into_iter().map(|sender| Gap::Node(Arc::clone(sender), Answered::No)));
+        let recorded_by_peers =
+            self.notifications.iter().filter(|sent| sent.is_recorded_by_peer && sent.at >= self.from);
+        let mut gone: BTreeSet<&Arc<str>> = recorded_by_peers.map(|sent| &sent.node).collect();
+        gone.retain(|sending_node| !nodes.is_empty() && nodes.iter().all(|node| node.node != **sending_node));
+        self.gaps.extend(gone.into_iter().map(|sending_node| Gap::Node(Arc::clone(sending_node), Answered::No)));
     }
 }
 
@@ -325,7 +330,7 @@ impl Gap {
     }
 }
 
-impl Past {
+impl AlertTimeline {
     /// Returns the firing that a notification at the time `at` is about: the last one that had started by then, or else
     /// the first one.
     #[must_use]

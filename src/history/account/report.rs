@@ -9,7 +9,7 @@ use chrono::NaiveTime;
 use serde::{Deserialize, Serialize};
 
 use self::counting::Counter;
-use super::{Account, Gap};
+use super::{Gap, MergedHistory};
 use crate::{
     alert::Labels,
     base::{clock::Time, time_zones::Tz},
@@ -19,7 +19,7 @@ use crate::{
 
 /// The options of a report: which labels it is grouped by, and which hours of which time zone count as night.
 #[derive(Clone, Debug)]
-pub struct Terms {
+pub struct ReportOptions {
     /// The names of the labels to group by, separated by commas. Each combination of their values is one *subject*.
     pub by: String,
     pub night: Night,
@@ -91,24 +91,24 @@ pub struct Row {
     pub seconds_to_acknowledge: Option<i64>,
 }
 
-impl Default for Terms {
+impl Default for ReportOptions {
     fn default() -> Self {
         let hour = |hour| NaiveTime::from_hms_opt(hour, 0, 0).unwrap_or_default();
-        Terms { by: "alertname".to_owned(), night: Night(hour(22), hour(7)), zone: Tz::UTC }
+        ReportOptions { by: "alertname".to_owned(), night: Night(hour(22), hour(7)), zone: Tz::UTC }
     }
 }
 
-impl Terms {
+impl ReportOptions {
     /// Parses the options from their texts. An option that is `None` gets its default.
     ///
     /// # Errors
     /// Returns the name of the invalid option, and the reason.
     pub fn read(by: Option<&str>, night: Option<&str>, zone: Option<&str>) -> Result<Self, (&'static str, String)> {
-        let default = Terms::default();
+        let default = ReportOptions::default();
         let named =
             |zone: &str| zone.parse().map_err(|_| ("time zone", format!("{zone:?} is no name like Europe/Berlin")));
 
-        Ok(Terms {
+        Ok(ReportOptions {
             by: by.map_or(default.by, str::to_owned),
             night: night.map_or(Ok(default.night), str::parse).map_err(|why| ("night", why))?,
             zone: zone.map_or(Ok(default.zone), named)?,
@@ -163,13 +163,19 @@ impl Report {
     /// `silences` are all stored silences, among which the acknowledgements are found. Silences that ended before
     /// `kept_from` are no longer stored.
     #[must_use]
-    pub fn of(account: &Account, from: Time, terms: &Terms, silences: &[Arc<Silence>], kept_from: Time) -> Self {
-        let counter = Counter::new(account, from, terms, silences);
+    pub fn of(
+        history: &MergedHistory,
+        from: Time,
+        options: &ReportOptions,
+        silences: &[Arc<Silence>],
+        kept_from: Time,
+    ) -> Self {
+        let counter = Counter::new(history, from, options, silences);
         let (subjects, subjects_left_out) = counter.subjects();
 
         let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
-        let gaps = account.gaps.iter().filter(|gap| !is_cut(gap) || account.from > from);
-        let mut gaps: Vec<String> = gaps.map(|gap| gap.text(&terms.time(account.from))).collect();
+        let gaps = history.gaps.iter().filter(|gap| !is_cut(gap) || history.from > from);
+        let mut gaps: Vec<String> = gaps.map(|gap| gap.text(&options.time(history.from))).collect();
         if subjects_left_out > 0 {
             let all = subjects.len() + subjects_left_out;
             gaps.push(format!(
@@ -179,17 +185,17 @@ impl Report {
         }
 
         Report {
-            from: from.max(account.from),
-            until: account.until,
-            time_zone: terms.zone.name().to_owned(),
-            night: terms.night.to_string(),
+            from: from.max(history.from),
+            until: history.until,
+            time_zone: options.zone.name().to_owned(),
+            night: options.night.to_string(),
             gaps,
-            acknowledgements_from: (kept_from > from.max(account.from)).then_some(kept_from),
+            acknowledgements_from: (kept_from > from.max(history.from)).then_some(kept_from),
             heartbeats_left_out: 0,
             shadow: None,
             total: counter.total(),
             receivers: counter.receivers(),
-            by: terms.by.clone(),
+            by: options.by.clone(),
             subjects,
             subjects_left_out,
         }

@@ -3,11 +3,11 @@ use std::sync::Arc;
 use chrono::TimeDelta;
 
 use super::{
-    report::{Report, Terms},
+    report::{Report, ReportOptions},
     *,
 };
 use crate::history::decision_log::{
-    Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Room, Status,
+    Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, ReadLimiter, Status,
 };
 use crate::state::silence::Silence;
 
@@ -52,7 +52,7 @@ fn seen_by(node: &str, decision: &Decision) -> Decision {
 fn failed(node: &str, minute: i64, name: &str) -> Decision {
     let attempt = Attempt {
         number: 1,
-        sent: at(minute),
+        requested_at: at(minute),
         took: Default::default(),
         error: Some("500".into()),
         kind: None,
@@ -61,7 +61,7 @@ fn failed(node: &str, minute: i64, name: &str) -> Decision {
     Decision { outcome: Outcome::Failed, log: None, attempt: Some(attempt), ..sent(node, minute, name, 0, None) }
 }
 
-fn account(decisions: &[Decision], nodes: &[NodeAnswer]) -> Account {
+fn history(decisions: &[Decision], nodes: &[NodeAnswer]) -> MergedHistory {
     let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440)).within(BYTES_MAX);
     for decision in decisions {
         collector.add(decision);
@@ -69,12 +69,12 @@ fn account(decisions: &[Decision], nodes: &[NodeAnswer]) -> Account {
     collector.finish(nodes)
 }
 
-fn report(account: &Account) -> Report {
-    Report::of(account, at(0), &Terms::default(), &[], at(0))
+fn report(history: &MergedHistory) -> Report {
+    Report::of(history, at(0), &ReportOptions::default(), &[], at(0))
 }
 
-fn story(account: &Account, name: &str) -> Vec<String> {
-    let events = account.events(Labels::from_pairs([("alertname", name)]).fingerprint(), &[]);
+fn story(history: &MergedHistory, name: &str) -> Vec<String> {
+    let events = history.events(Labels::from_pairs([("alertname", name)]).fingerprint(), &[]);
     let text = |event: &Event<'_>| match event.what {
         What::Fired(_) => "fired".to_owned(),
         What::Resolved(_) => "resolved".to_owned(),
@@ -95,7 +95,7 @@ fn story(account: &Account, name: &str) -> Vec<String> {
 }
 
 #[test]
-fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
+fn each_notification_counts_once_in_any_order_with_or_without_the_sending_nodes_record() {
     let repeat = Decision { why: Why::RepeatIntervalElapsed, ..sent("a", 480, "A", 0, None) };
     let own = [sent("a", 1, "A", 0, None), repeat, sent("a", 490, "A", 0, Some(488))];
     let seen: Vec<_> = own.iter().flat_map(|decision| ["b", "c"].map(|node| seen_by(node, decision))).collect();
@@ -103,33 +103,33 @@ fn each_notification_counts_once_with_or_without_its_sender_in_any_order() {
 
     // Only the node that sent a notification knows that it was a repeat.
     for (decisions, repeats) in [(all.clone(), 1), (all.into_iter().rev().collect(), 1), (seen, 0), (own.to_vec(), 1)] {
-        let account = account(&decisions, &[]);
+        let history = history(&decisions, &[]);
         assert_eq!(
-            story(&account, "A"),
+            story(&history, "A"),
             ["0 fired", "1 a sent firing", "480 a sent firing", "488 resolved", "490 a sent resolved"]
         );
-        let total = report(&account).total;
+        let total = report(&history).total;
         assert_eq!((total.firing, total.at_night, total.repeats, total.resolved, total.firings), (2, 1, repeats, 1, 1));
     }
 }
 
 #[test]
-fn a_sender_that_has_left_the_cluster_leaves_a_gap_and_no_reason() {
+fn a_sending_node_that_has_left_the_cluster_leaves_a_gap_and_no_reason() {
     let joined = Decision { why: Why::NewAlertsAdded, ..sent("a", 2, "A", 0, None) };
     let seen = [sent("a", 1, "A", 0, None), joined].map(|decision| seen_by("b", &decision));
     let nodes = [NodeAnswer { node: "b".into(), state: Answered::Yes, oldest: Some(at(-5)), newest: None }];
 
-    let without_sender = account(&seen, &nodes);
-    let reasons: Vec<Why> = without_sender.notifications.iter().map(|sent| sent.why).collect();
+    let without_sending_node = history(&seen, &nodes);
+    let reasons: Vec<Why> = without_sending_node.notifications.iter().map(|sent| sent.why).collect();
     assert_eq!(reasons, [Why::NotifiedElsewhere; 2]);
-    assert_eq!(without_sender.gaps, [Gap::Node("a".into(), Answered::No)]);
+    assert_eq!(without_sending_node.gaps, [Gap::Node("a".into(), Answered::No)]);
 
-    assert_eq!(account(&[sent("b", 1, "A", 0, None)], &nodes).gaps, []);
+    assert_eq!(history(&[sent("b", 1, "A", 0, None)], &nodes).gaps, []);
 }
 
 #[test]
-fn a_duplicate_is_counted() {
-    assert_eq!(report(&account(&[sent("a", 1, "A", 0, None), sent("b", 1, "A", 0, None)], &[])).total.firing, 2);
+fn a_notification_that_two_nodes_sent_counts_twice() {
+    assert_eq!(report(&history(&[sent("a", 1, "A", 0, None), sent("b", 1, "A", 0, None)], &[])).total.firing, 2);
 }
 
 #[test]
@@ -141,10 +141,10 @@ fn a_retry_that_succeeded_is_no_failure() {
         failed("a", 9, "A"),
         failed("a", 10, "A"),
     ];
-    let account = account(&decisions, &[]);
+    let history = history(&decisions, &[]);
 
-    assert_eq!(story(&account, "A"), ["0 fired", "3 c sent firing after 2", "9 failed 2"]);
-    let total = report(&account).total;
+    assert_eq!(story(&history, "A"), ["0 fired", "3 c sent firing after 2", "9 failed 2"]);
+    let total = report(&history).total;
     assert_eq!((total.failed_attempts, total.undelivered), (4, 1));
 }
 
@@ -155,7 +155,7 @@ fn flapping_shows_with_and_without_the_times_of_alerts() {
     let mut decisions: Vec<_> = flaps.collect();
 
     for _ in 0..2 {
-        let row = report(&account(&decisions, &[])).subjects.remove(0);
+        let row = report(&history(&decisions, &[])).subjects.remove(0);
         assert_eq!((row.firings, row.short_firings, row.flapping, row.most_firings), (4, 4, 1, 4));
 
         for decision in &mut decisions {
@@ -166,7 +166,7 @@ fn flapping_shows_with_and_without_the_times_of_alerts() {
 }
 
 #[test]
-fn a_part_of_the_period_is_never_shown_as_the_whole() {
+fn a_report_has_gaps_if_the_answering_logs_cover_only_part_of_the_period() {
     let node = |name: &str, state, oldest: Option<i64>| NodeAnswer {
         node: name.into(),
         state,
@@ -174,27 +174,27 @@ fn a_part_of_the_period_is_never_shown_as_the_whole() {
         newest: None,
     };
 
-    let whole = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::Yes, Some(-5))]));
+    let whole = report(&history(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::Yes, Some(-5))]));
     assert_eq!((whole.from, whole.gaps.len()), (at(0), 0));
 
-    let part = report(&account(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::No, None)]));
+    let part = report(&history(&[], &[node("a", Answered::Yes, Some(600)), node("b", Answered::No, None)]));
     assert_eq!((part.from, &*part.gaps[0]), (at(600), "The record begins only at Sun 22 Nov 10:00."));
     assert!(part.gaps[1].starts_with("b did not answer"));
 }
 
 #[test]
-fn too_much_cuts_the_period_and_says_so() {
+fn a_history_over_its_memory_limit_drops_the_oldest_events_and_reports_a_gap() {
     let decisions: Vec<_> = (0..1200).map(|n| sent("a", n, &format!("{n}{}", "x".repeat(30_000)), n, None)).collect();
-    let account = account(&decisions, &[]);
+    let history = history(&decisions, &[]);
 
-    assert_eq!(account.gaps, [Gap::TooLarge]);
-    let later = decisions.iter().filter(|decision| decision.at >= account.from).count();
-    assert_eq!((account.notifications.len(), later > 300), (later, true));
+    assert_eq!(history.gaps, [Gap::TooLarge]);
+    let later = decisions.iter().filter(|decision| decision.at >= history.from).count();
+    assert_eq!((history.notifications.len(), later > 300), (later, true));
 }
 
 #[test]
-fn labels_stay_text_in_csv() {
-    let csv = report(&account(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
+fn a_label_value_that_looks_like_a_formula_is_escaped_in_csv() {
+    let csv = report(&history(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
     assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");
 }
 
@@ -208,13 +208,13 @@ fn given_up(node: &str, minute: i64, start: i64, end: i64) -> Decision {
 fn a_firing_that_was_never_delivered_counts_once_for_all_nodes_and_integrations() {
     let mut decisions = vec![given_up("b", 7, 1, 4), given_up("a", 6, 0, 4), given_up("a", 26, 20, 24)];
     assert_eq!(
-        story(&account(&decisions, &[]), "A"),
+        story(&history(&decisions, &[]), "A"),
         ["0 fired", "4 resolved", "6 never delivered", "20 fired", "24 resolved", "26 never delivered"]
     );
 
     let integration = Some(Slot { kind: "webhook".into(), index: 1 });
     decisions.push(Decision { integration, ..given_up("a", 6, 0, 4) });
-    let report = report(&account(&decisions, &[]));
+    let report = report(&history(&decisions, &[]));
 
     let rows = [&report.total].into_iter().chain(&report.receivers).chain(&report.subjects);
     assert_eq!(rows.map(|row| row.never_delivered).collect::<Vec<_>>(), [2, 2, 1, 2]);
@@ -223,9 +223,9 @@ fn a_firing_that_was_never_delivered_counts_once_for_all_nodes_and_integrations(
 }
 
 #[test]
-fn only_a_delivery_of_the_same_firing_makes_up_for_giving_up() {
+fn a_given_up_firing_counts_as_never_delivered_unless_a_peer_delivered_the_same_firing() {
     for (delivered, expected) in [(sent("b", 1, "A", 0, None), 0), (sent("b", 6, "A", 5, None), 1)] {
-        assert_eq!(account(&[given_up("a", 6, 0, 4), delivered], &[]).never_delivered.len(), expected);
+        assert_eq!(history(&[given_up("a", 6, 0, 4), delivered], &[]).never_delivered.len(), expected);
     }
 }
 
@@ -240,9 +240,9 @@ fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
     let alert = muted.alerts[0].fingerprint;
 
     let silenced_at = |flushes: &[Decision]| {
-        let account =
-            account(&[&[sent("a", 1, "A", 0, None)], flushes, &[sent("a", 61, "A", 0, Some(5))]].concat(), &[]);
-        account
+        let history =
+            history(&[&[sent("a", 1, "A", 0, None)], flushes, &[sent("a", 61, "A", 0, Some(5))]].concat(), &[]);
+        history
             .events(alert, &silences)
             .iter()
             .find(|event| matches!(event.what, What::Silenced(_)))
@@ -266,8 +266,8 @@ fn a_busy_week_of_a_small_cluster_is_not_cut() {
         }
     }
 
-    let account = collector.finish(&[]);
-    assert_eq!((account.notifications.len(), account.gaps), (50_000, Vec::new()));
+    let history = collector.finish(&[]);
+    assert_eq!((history.notifications.len(), history.gaps), (50_000, Vec::new()));
 }
 
 #[test]
@@ -278,21 +278,21 @@ fn of_equally_busy_integrations_the_first_stands_for_the_receiver() {
         ..sent("a", 1, "A", 0, None)
     };
     let mut decisions: Vec<_> = (1..50).map(repeat).chain([sent("a", 2, "A", 0, None)]).collect();
-    assert_eq!(report(&account(&decisions, &[])).subjects[0].repeats, 0);
+    assert_eq!(report(&history(&decisions, &[])).subjects[0].repeats, 0);
 
     decisions.push(repeat(7));
-    assert_eq!(report(&account(&decisions, &[])).subjects[0].repeats, 2);
+    assert_eq!(report(&history(&decisions, &[])).subjects[0].repeats, 2);
 }
 
 #[tokio::test]
-async fn too_many_rows_leave_the_busiest_and_whole_totals() {
+async fn a_report_with_too_many_rows_keeps_the_busiest_and_complete_totals() {
     let decisions: Vec<_> = (0..5000).chain([4321]).map(|n| sent("a", 1, &format!("{n:04}"), 0, None)).collect();
-    let mut account = account(&decisions, &[]);
-    let whole = report(&account);
+    let mut history = history(&decisions, &[]);
+    let whole = report(&history);
     assert_eq!((whole.subjects.len(), whole.subjects[0].value.as_deref(), whole.gaps.len()), (5000, Some("4321"), 0));
 
-    account.turn = Some(Room::within(|| 0).turn().await);
-    let cut = report(&account);
+    history.permit = Some(ReadLimiter::within(|| 0).history_permit().await);
+    let cut = report(&history);
     assert_eq!(cut.gaps, ["Only the 3460 busiest of 5000 rows fit into one answer. The totals count all."]);
     assert!(cut.subjects == whole.subjects[..3460] && cut.total == whole.total);
 }
@@ -304,7 +304,7 @@ fn a_report_does_not_count_what_was_cut_from_a_message() {
     decision.alerts.extend(sent("a", 10, "CutEnd", 0, Some(5)).alerts);
     decision.cut = decision.alerts[1..].iter().map(|alert| alert.fingerprint).collect();
 
-    let whole = report(&account(std::slice::from_ref(&decision), &[]));
+    let whole = report(&history(std::slice::from_ref(&decision), &[]));
     assert_eq!((whole.total.firing, whole.total.firings, whole.total.resolved), (1, 1, 0));
     assert_eq!(Vec::from_iter(whole.subjects.iter().map(|row| row.value.as_deref())), [Some("Kept")]);
 

@@ -55,11 +55,11 @@ impl Numbers {
 /// enough to recognize a group.
 #[derive(Debug)]
 struct Groups {
-    slots: Vec<Option<Known>>,
+    slots: Vec<Option<WrittenGroup>>,
 }
 
 #[derive(Clone, Debug)]
-struct Known {
+struct WrittenGroup {
     group: Arc<Group>,
     receiver: Arc<str>,
     number: u64,
@@ -80,7 +80,7 @@ impl Groups {
         }
 
         let number = number_of(group, receiver);
-        *slot = Some(Known { group: Arc::clone(group), receiver: Arc::clone(receiver), number });
+        *slot = Some(WrittenGroup { group: Arc::clone(group), receiver: Arc::clone(receiver), number });
         (number, true)
     }
 }

@@ -107,10 +107,10 @@ impl Files {
 
     /// Takes out of the list the files that are too old, or that must go so that `extra_bytes` fit. Returns them,
     /// oldest first, for the caller to delete. The last file always stays.
-    pub fn expire(&mut self, room: u64, now: Time) -> Vec<File> {
+    pub fn expire(&mut self, extra_bytes: u64, now: Time) -> Vec<File> {
         let mut gone = Vec::new();
         while let Some(second) = self.list.get(1) {
-            let too_much = self.bytes + room > self.bounds.bytes;
+            let too_much = self.bytes + extra_bytes > self.bounds.bytes;
             // All decisions in the first file are older than the start of the second file.
             let too_old = now - second.began() > self.bounds.age;
             if !too_much && !too_old {

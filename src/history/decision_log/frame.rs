@@ -31,7 +31,7 @@ pub fn end(out: &mut [u8], head: usize) {
 
 /// The intact blocks of a file.
 #[derive(Debug, Default, PartialEq)]
-pub struct Found<'a> {
+pub struct IntactBlocks<'a> {
     pub contents: Vec<&'a [u8]>,
     /// The number of bytes that belong to no intact block.
     pub damaged: usize,
@@ -39,8 +39,8 @@ pub struct Found<'a> {
 
 /// Finds every intact block, and skips damaged parts.
 #[must_use]
-pub fn find(bytes: &[u8]) -> Found<'_> {
-    let mut found = Found::default();
+pub fn find(bytes: &[u8]) -> IntactBlocks<'_> {
+    let mut found = IntactBlocks::default();
     let mut rest = bytes;
     let mut false_heads = 0;
 
@@ -76,7 +76,7 @@ fn content_of(bytes: &[u8]) -> Option<&[u8]> {
 
 /// Returns the offset of the next magic number in `bytes`, ignoring one at offset 0.
 fn next_head(bytes: &[u8]) -> Option<usize> {
-    bytes.windows(MAGIC.len()).skip(1).position(|window| window == MAGIC).map(|place| place + 1)
+    bytes.windows(MAGIC.len()).skip(1).position(|window| window == MAGIC).map(|index| index + 1)
 }
 
 #[cfg(test)]
@@ -100,11 +100,11 @@ mod tests {
     }
 
     #[test]
-    fn whole_blocks_come_back_in_order() {
+    fn intact_blocks_are_found_in_order() {
         let bytes = file(&[b"one", b"", b"three"]);
         let contents: Vec<&[u8]> = vec![b"one", b"", b"three"];
-        assert_eq!(find(&bytes), Found { contents, damaged: 0 });
-        assert_eq!(find(b""), Found::default());
+        assert_eq!(find(&bytes), IntactBlocks { contents, damaged: 0 });
+        assert_eq!(find(b""), IntactBlocks::default());
     }
 
     #[test]
@@ -118,10 +118,10 @@ mod tests {
     #[test]
     fn one_bad_byte_loses_one_block() {
         let bytes = file(&[b"one", b"two", b"three"]);
-        for place in 0..bytes.len() {
+        for index in 0..bytes.len() {
             let mut bad = bytes.clone();
-            bad[place] ^= 0x40;
-            assert_eq!(find(&bad).contents.len(), 2, "{place}");
+            bad[index] ^= 0x40;
+            assert_eq!(find(&bad).contents.len(), 2, "{index}");
             assert!(find(&bad).damaged >= HEAD_BYTES + 3);
         }
     }
@@ -130,7 +130,7 @@ mod tests {
     fn too_many_false_headers_end_the_search() {
         let mut bytes = MAGIC.repeat(10 * FALSE_HEADS_MAX);
         push(&mut bytes, b"behind");
-        assert_eq!(find(&bytes), Found { contents: vec![], damaged: bytes.len() });
+        assert_eq!(find(&bytes), IntactBlocks { contents: vec![], damaged: bytes.len() });
     }
 
     proptest! {

@@ -76,7 +76,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_set_comes_back(pairs in proptest::collection::vec((".{0,20}", ".{0,200}"), 0..8)) {
+        fn a_label_set_is_the_same_after_decoding(pairs in proptest::collection::vec((".{0,20}", ".{0,200}"), 0..8)) {
             let labels = Labels::from_pairs(pairs);
             let mut bytes = Vec::new();
             prop_assert!(write(&labels, &mut bytes));

@@ -26,7 +26,7 @@ pub struct Log {
     /// Whether the last write failed.
     failing: bool,
     /// Whether a damaged file has been logged. The warning is logged only once.
-    said_damage: bool,
+    has_logged_damage: bool,
 }
 
 struct Summary {
@@ -54,7 +54,7 @@ impl Log {
             files: Files::of(listing, bounds),
             summaries: HashMap::new(),
             failing: false,
-            said_damage: false,
+            has_logged_damage: false,
         };
         log.show_size();
         log
@@ -88,8 +88,8 @@ impl Log {
             is_damaged |= records.read(bytes.slice_ref(content)).is_err();
         }
 
-        if is_damaged && !self.said_damage {
-            self.said_damage = true;
+        if is_damaged && !self.has_logged_damage {
+            self.has_logged_damage = true;
             tracing::warn!(
                 component = "decisions",
                 file = self.disk.path_of(&file.name()),

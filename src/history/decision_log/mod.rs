@@ -61,7 +61,7 @@ pub use self::{
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},
-    room::{ACCOUNT_BYTES_MAX, Download, Room, Turn},
+    room::{DownloadPermit, HISTORY_BYTES_MAX, HistoryPermit, ReadLimiter},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
 };
 use crate::{
@@ -125,11 +125,11 @@ struct Inner {
     log: Mutex<Log>,
     wake: Arc<Wake>,
     searches: Arc<Semaphore>,
-    outlet: OnceLock<Outlet>,
+    sink: OnceLock<DecisionSink>,
 }
 
 /// A callback that receives decisions in place of the log's files. [`Decisions::divert`] installs it.
-pub type Outlet = Box<dyn Fn(Box<Decision>) + Send + Sync>;
+pub type DecisionSink = Box<dyn Fn(Box<Decision>) + Send + Sync>;
 
 /// The signals that wake the writer task.
 #[derive(Debug, Default)]
@@ -236,7 +236,7 @@ impl Decisions {
             log: Mutex::new(log),
             wake: Arc::default(),
             searches: Arc::new(Semaphore::new(SEARCHES_MAX)),
-            outlet: OnceLock::new(),
+            sink: OnceLock::new(),
         });
 
         match mode {
@@ -255,9 +255,9 @@ impl Decisions {
     }
 
     /// Passes all further decisions to `sink` instead of writing them to the files. Only the first call has an effect.
-    pub fn divert(&self, outlet: Outlet) {
+    pub fn divert(&self, sink: DecisionSink) {
         if let Some(inner) = &self.0 {
-            let _ = inner.outlet.set(outlet);
+            let _ = inner.sink.set(sink);
         }
     }
 
@@ -369,9 +369,9 @@ impl Inner {
         let id = queue.id;
         decision.id = id;
 
-        if let Some(outlet) = self.outlet.get() {
+        if let Some(sink) = self.sink.get() {
             drop(queue);
-            outlet(decision);
+            sink(decision);
             // Nothing was queued, but the writer still has to remove the runs that have ended.
             self.after_push(0);
             return Some((id, Vec::new()));

@@ -81,7 +81,7 @@ impl Decision {
 
     /// Whether this decision records a notification that a peer sent, and that this node found in the notification log.
     #[must_use]
-    pub fn is_witnessed(&self) -> bool {
+    pub fn is_peer_notification(&self) -> bool {
         self.why == Why::NotifiedElsewhere && self.log.is_some()
     }
 
@@ -376,7 +376,7 @@ impl Phase {
 pub struct Attempt {
     /// The attempt's number, counted from 1 since the last success.
     pub number: u32,
-    pub sent: Time,
+    pub requested_at: Time,
     pub took: Duration,
     /// The error message, without secrets. For a successful attempt, it says how the message was degraded, if it was.
     pub error: Option<String>,

@@ -14,7 +14,7 @@ use super::{
     model::{Decision, Outcome},
     peer_query,
     query::{LIMIT_BULK, Query},
-    room::Room,
+    room::ReadLimiter,
     scan::Scan,
     silence_activity::{self, SilenceActivity},
 };
@@ -59,7 +59,7 @@ pub struct Reader {
     /// This node's name. Unlike [`Decisions::node`], it is known even if the log is off.
     node: Arc<str>,
     peers: Option<AskPeers>,
-    room: Room,
+    limiter: ReadLimiter,
 }
 
 /// A page of decisions, newest first.
@@ -112,17 +112,17 @@ impl Reader {
     /// Returns a reader for the log `local` of the node named `node`. `peers` is `None` if there is no cluster.
     #[must_use]
     pub fn new(local: Decisions, node: &str, peers: Option<AskPeers>) -> Self {
-        Reader { local, node: node.into(), peers, room: Room::within(|| usize::MAX) }
+        Reader { local, node: node.into(), peers, limiter: ReadLimiter::within(|| usize::MAX) }
     }
 
     #[must_use]
-    pub fn with_room(self, room: Room) -> Self {
-        Reader { room, ..self }
+    pub fn with_limiter(self, limiter: ReadLimiter) -> Self {
+        Reader { limiter, ..self }
     }
 
     #[must_use]
-    pub fn room(&self) -> &Room {
-        &self.room
+    pub fn limiter(&self) -> &ReadLimiter {
+        &self.limiter
     }
 
     /// Whether this node keeps a decision log.

@@ -6,66 +6,66 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The bounds on the size of a merged history in bytes. Within them, it may take 3/8 of the alerts' memory budget.
-const ACCOUNT_BYTES_MIN: usize = 8 << 20;
-pub const ACCOUNT_BYTES_MAX: usize = 128 << 20;
+const HISTORY_BYTES_MIN: usize = 8 << 20;
+pub const HISTORY_BYTES_MAX: usize = 128 << 20;
 /// The maximum number of concurrent API responses that are being built, or that are large and still being sent.
 const DOWNLOADS_MAX: usize = 2;
 const LARGE_BYTES: usize = 256 << 10;
 
 /// The semaphores that limit concurrent readers of the history. Clones share the semaphores.
 #[derive(Clone)]
-pub struct Room {
+pub struct ReadLimiter {
     budget: Arc<dyn Fn() -> usize + Send + Sync>,
-    turns: Arc<Semaphore>,
+    histories: Arc<Semaphore>,
     downloads: Arc<Semaphore>,
 }
 
 /// A permit to hold a merged history of up to `bytes_max` bytes in memory. Only one request has this permit at a time.
 #[derive(Debug)]
-pub struct Turn {
+pub struct HistoryPermit {
     pub bytes_max: usize,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 /// A permit to build an API response that may be large.
-pub struct Download {
+pub struct DownloadPermit {
     body: Vec<u8>,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Room {
+impl ReadLimiter {
     /// Returns a limiter that calls `budget` for the alerts' memory budget in bytes. The budget changes when a
     /// container's memory limit does.
     pub fn within(budget: impl Fn() -> usize + Send + Sync + 'static) -> Self {
-        Room {
+        ReadLimiter {
             budget: Arc::new(budget),
-            turns: Arc::new(Semaphore::new(1)),
+            histories: Arc::new(Semaphore::new(1)),
             downloads: Arc::new(Semaphore::new(DOWNLOADS_MAX)),
         }
     }
 
-    pub async fn turn(&self) -> Turn {
-        let permit = Arc::clone(&self.turns).acquire_owned().await.ok();
-        let bytes_max = ((self.budget)() / 8 * 3).clamp(ACCOUNT_BYTES_MIN, ACCOUNT_BYTES_MAX);
-        Turn { bytes_max, _permit: permit }
+    pub async fn history_permit(&self) -> HistoryPermit {
+        let permit = Arc::clone(&self.histories).acquire_owned().await.ok();
+        let bytes_max = ((self.budget)() / 8 * 3).clamp(HISTORY_BYTES_MIN, HISTORY_BYTES_MAX);
+        HistoryPermit { bytes_max, _permit: permit }
     }
 
     /// Waits for a permit to build a large response. Take it before the [`HistoryPermit`], so that a slow client does
     /// not block the pages of the web UI.
-    pub async fn download(&self) -> Download {
-        Download { body: Vec::new(), _permit: Arc::clone(&self.downloads).acquire_owned().await.ok() }
+    pub async fn download_permit(&self) -> DownloadPermit {
+        DownloadPermit { body: Vec::new(), _permit: Arc::clone(&self.downloads).acquire_owned().await.ok() }
     }
 }
 
-impl Download {
+impl DownloadPermit {
     /// Turns `body` into the bytes of the response. A large body keeps the permit until its last byte has been sent.
     #[must_use]
     pub fn of(self, body: Vec<u8>) -> Bytes {
-        if body.len() < LARGE_BYTES { body.into() } else { Bytes::from_owner(Download { body, ..self }) }
+        if body.len() < LARGE_BYTES { body.into() } else { Bytes::from_owner(DownloadPermit { body, ..self }) }
     }
 }
 
-impl AsRef<[u8]> for Download {
+impl AsRef<[u8]> for DownloadPermit {
     fn as_ref(&self) -> &[u8] {
         &self.body
     }
@@ -78,20 +78,22 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_account_gets_its_share_of_the_budget() {
+    async fn a_history_gets_three_eighths_of_the_budget_within_its_bounds() {
         for (budget, mebibytes) in [(1 << 20, 8), (64 << 20, 24), (usize::MAX, 128)] {
-            assert_eq!(Room::within(move || budget).turn().await.bytes_max, mebibytes << 20);
+            assert_eq!(ReadLimiter::within(move || budget).history_permit().await.bytes_max, mebibytes << 20);
         }
     }
 
     #[tokio::test]
-    async fn only_large_unsent_answers_hold_up_the_next_and_none_holds_up_a_page() {
-        let room = Room::within(|| 0);
-        let answer = |bytes| room.download().now_or_never().unwrap().of(vec![0; bytes]);
+    async fn only_large_unsent_responses_block_the_next_download_and_none_blocks_a_history() {
+        let limiter = ReadLimiter::within(|| 0);
+        let answer = |bytes| limiter.download_permit().now_or_never().unwrap().of(vec![0; bytes]);
         let unsent = [1, 1, 1, LARGE_BYTES, LARGE_BYTES].map(answer);
-        assert!(room.download().now_or_never().is_none() && room.turn().now_or_never().is_some());
+        assert!(
+            limiter.download_permit().now_or_never().is_none() && limiter.history_permit().now_or_never().is_some()
+        );
 
         drop(unsent);
-        assert!(room.download().now_or_never().is_some());
+        assert!(limiter.download_permit().now_or_never().is_some());
     }
 }

@@ -110,8 +110,8 @@ impl ActivityIndex {
             Entry::Occupied(mut known) => {
                 known.get_mut().keep_newer(last);
             }
-            Entry::Vacant(place) if !is_full => {
-                place.insert(last);
+            Entry::Vacant(vacant) if !is_full => {
+                vacant.insert(last);
             }
             Entry::Vacant(_) => {}
         }
@@ -230,7 +230,7 @@ struct AnswerMessage {
 struct ActivityMessage {
     /// The silence's index in the request, from 0.
     #[prost(uint32, tag = "1")]
-    place: u32,
+    index: u32,
     #[prost(sint64, tag = "2")]
     at: i64,
     #[prost(uint32, tag = "3")]
@@ -259,9 +259,9 @@ pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();
     };
 
-    let last = known.last.iter().zip(0..).filter_map(|(last, place)| {
+    let last = known.last.iter().zip(0..).filter_map(|(last, index)| {
         let Activity { at, alerts, or_more } = (*last)?;
-        Some(ActivityMessage { place, at: at.timestamp_micros(), alerts, or_more })
+        Some(ActivityMessage { index, at: at.timestamp_micros(), alerts, or_more })
     });
     AnswerMessage { off: false, since: known.since.timestamp_micros(), last: last.collect() }.encode_to_vec()
 }
@@ -275,8 +275,8 @@ pub fn read_answer(bytes: &[u8], ids: &[Arc<str>]) -> Option<Option<NodeActivity
     }
 
     let mut last = vec![None; ids.len()];
-    for ActivityMessage { place, at, alerts, or_more } in message.last {
-        if let Some(slot) = usize::try_from(place).ok().and_then(|place| last.get_mut(place)) {
+    for ActivityMessage { index, at, alerts, or_more } in message.last {
+        if let Some(slot) = usize::try_from(index).ok().and_then(|index| last.get_mut(index)) {
             *slot = Time::from_timestamp_micros(at).map(|at| Activity { at, alerts, or_more });
         }
     }

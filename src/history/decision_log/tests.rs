@@ -12,7 +12,7 @@ use crate::{
         clock::Clock,
         storage::{Directory, MemoryDisk, SmallFiles as _, testing::metrics},
     },
-    history::account::{Account, Gap},
+    history::account::{Gap, MergedHistory},
 };
 
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 4 << 20, age_max: Duration::from_secs(120 * 3600) };
@@ -105,7 +105,7 @@ fn sent(name: &str) -> Decision {
         totals: Totals { firing: 1, ..Totals::default() },
         attempt: Some(Attempt {
             number: 1,
-            sent: at,
+            requested_at: at,
             took: Duration::from_millis(20),
             error: None,
             kind: None,
@@ -337,17 +337,17 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
     let name = format!("decisions/{file}");
     let whole = node.disk.read(&name).unwrap().unwrap();
     let third = whole.len() / 3;
-    let damaged = |place: usize| {
+    let damaged = |index: usize| {
         let mut bytes = whole.clone();
-        bytes[place] ^= 0xFF;
+        bytes[index] ^= 0xFF;
         bytes
     };
 
-    for (place, want) in
+    for (index, want) in
         [(10, ["told c", "told b"]), (third + 10, ["told c", "told a"]), (2 * third + 30, ["told b", "told a"])]
     {
-        node.disk.set_file(&name, damaged(place));
-        assert_eq!(node.all().await, want, "{place}");
+        node.disk.set_file(&name, damaged(index));
+        assert_eq!(node.all().await, want, "{index}");
     }
 
     // The file is truncated in its last block, and the node appends to it after a restart.
@@ -708,17 +708,17 @@ async fn after_storm(notifications: usize) -> TestNode {
 
 #[tokio::test(start_paused = true)]
 #[ignore = "long tier"]
-async fn an_account_of_a_storm_keeps_the_newest_that_fit_the_budget_from_any_node() {
+async fn the_history_of_a_storm_keeps_the_newest_events_that_fit_the_budget_from_any_node() {
     let node = after_storm(1200).await;
     let now = node.clock.now();
     let query = Query { since: Some(now - TimeDelta::seconds(1200)), ..Query::default() };
     let empty = TestNode::on(MemoryDisk::new(), node.clock.clone(), CONFIG);
 
     for reader in [node.reader.clone(), reader_among(&empty, vec![("n2", Some(node.reader.clone()))])] {
-        let whole = Account::read(&reader, &query, now).await;
+        let whole = MergedHistory::read(&reader, &query, now).await;
         assert_eq!((whole.alerts.len(), whole.gaps.len()), (1200, 0));
 
-        let cut = Account::read(&reader.with_room(Room::within(|| 16 << 20)), &query, now).await;
+        let cut = MergedHistory::read(&reader.with_limiter(ReadLimiter::within(|| 16 << 20)), &query, now).await;
         assert_eq!(cut.gaps, [Gap::TooLarge]);
         assert!((600..1000).contains(&cut.alerts.len()), "{}", cut.alerts.len());
         assert_eq!(i64::try_from(cut.notifications.len()), Ok((now - cut.from).num_seconds()));
@@ -726,10 +726,11 @@ async fn an_account_of_a_storm_keeps_the_newest_that_fit_the_budget_from_any_nod
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_account_waits_until_the_one_before_is_dropped() {
+async fn reading_a_history_waits_until_the_previous_one_is_dropped() {
     let node = after_storm(1).await;
     let query = Query::default();
-    let read = || tokio::time::timeout(Duration::from_secs(60), Account::read(&node.reader, &query, node.clock.now()));
+    let read =
+        || tokio::time::timeout(Duration::from_secs(60), MergedHistory::read(&node.reader, &query, node.clock.now()));
 
     let first = read().await.unwrap();
     assert!(read().await.is_err());

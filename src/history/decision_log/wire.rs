@@ -202,7 +202,7 @@ struct AttemptMessage {
     #[prost(uint32, tag = "1")]
     number: u32,
     #[prost(sint64, tag = "2")]
-    sent: i64,
+    requested_at: i64,
     #[prost(uint64, tag = "3")]
     took: u64,
     #[prost(string, optional, tag = "4")]
@@ -405,7 +405,7 @@ impl AttemptMessage {
     fn of(attempt: &Attempt, at: i64) -> Self {
         AttemptMessage {
             number: attempt.number,
-            sent: micros(attempt.sent).saturating_sub(at),
+            requested_at: micros(attempt.requested_at).saturating_sub(at),
             took: u64::try_from(attempt.took.as_micros()).unwrap_or(u64::MAX),
             error: attempt.error.as_deref().map(|error| cut(error, TEXT_BYTES_MAX)),
             kind: attempt.kind.as_deref().map(str::to_owned),
@@ -416,7 +416,7 @@ impl AttemptMessage {
     fn read(&self, at: i64) -> Attempt {
         Attempt {
             number: self.number,
-            sent: time(at.saturating_add(self.sent)),
+            requested_at: time(at.saturating_add(self.requested_at)),
             took: Duration::from_micros(self.took),
             error: self.error.clone(),
             kind: self.kind.as_deref().map(Arc::from),

@@ -96,14 +96,14 @@ struct Remote {
     workers: Workers,
     drops: IntCounter,
     /// Limits the bytes that are queued or in flight, with one permit for each byte.
-    room: Arc<Semaphore>,
+    byte_budget: Arc<Semaphore>,
     bytes_max: u32,
 }
 
 /// An encoded event that counts against its output's byte budget until it is dropped.
 struct Queued {
     bytes: Bytes,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl AsRef<[u8]> for Queued {
@@ -222,17 +222,17 @@ impl Remote {
     fn new(identity: Identity, encoding: Encoding, workers: Workers, drops: IntCounter) -> Self {
         let bytes =
             workers.queue.max_capacity().saturating_mul(BYTES_PER_EVENT).clamp(QUEUE_BYTES_MIN, QUEUE_BYTES_MAX);
-        let room = Arc::new(Semaphore::new(bytes));
+        let byte_budget = Arc::new(Semaphore::new(bytes));
         let bytes_max = u32::try_from(bytes).unwrap_or(u32::MAX);
-        Remote { identity, encoding, workers, drops, room, bytes_max }
+        Remote { identity, encoding, workers, drops, byte_budget, bytes_max }
     }
 
     /// Queues the event `bytes`, or returns `false` if the queue is full. An event that exceeds the whole byte budget
     /// is accepted if nothing else is queued or in flight.
     fn offer(&self, bytes: &Bytes) -> bool {
         let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(self.bytes_max);
-        let Ok(room) = Arc::clone(&self.room).try_acquire_many_owned(size) else { return false };
-        self.workers.queue.try_send(Bytes::from_owner(Queued { bytes: bytes.clone(), _room: room })).is_ok()
+        let Ok(permit) = Arc::clone(&self.byte_budget).try_acquire_many_owned(size) else { return false };
+        self.workers.queue.try_send(Bytes::from_owner(Queued { bytes: bytes.clone(), _permit: permit })).is_ok()
     }
 
     fn enqueue(&self, events: &[Encoded], metrics: &EventMetrics) {

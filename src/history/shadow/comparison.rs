@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::record::{Fallback, Sent};
-use crate::{base::clock::Time, go::text::format_go_duration, history::account::report::Terms};
+use crate::{base::clock::Time, go::text::format_go_duration, history::account::report::ReportOptions};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
@@ -98,19 +98,19 @@ impl Tally {
 
 impl Difference {
     #[must_use]
-    pub fn text(&self, terms: &Terms) -> String {
+    pub fn text(&self, options: &ReportOptions) -> String {
         let who = match (self.alertmanager, self.carillon) {
             (Some(theirs), Some(ours)) => {
                 let apart = format_go_duration(chrono::TimeDelta::seconds((ours - theirs).num_seconds().abs()));
                 let order = if ours < theirs { "earlier" } else { "later" };
                 format!(
                     "by Alertmanager at {}, by Carillon at {}, {apart} {order}",
-                    terms.time(theirs),
-                    terms.time(ours)
+                    options.time(theirs),
+                    options.time(ours)
                 )
             }
-            (Some(theirs), None) => format!("only by Alertmanager, at {}", terms.time(theirs)),
-            (None, ours) => format!("only by Carillon, at {}", terms.time(ours.unwrap_or_default())),
+            (Some(theirs), None) => format!("only by Alertmanager, at {}", options.time(theirs)),
+            (None, ours) => format!("only by Carillon, at {}", options.time(ours.unwrap_or_default())),
         };
 
         let reason = self.reason.as_deref().unwrap_or("the reason is not known");
@@ -174,13 +174,13 @@ impl Comparison {
 
     /// Returns the notes that the report shows beside the numbers: rough counts, failed templates, and omitted entries.
     #[must_use]
-    pub fn remarks(&self, terms: &Terms) -> Vec<String> {
+    pub fn remarks(&self, options: &ReportOptions) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.rough.as_ref().map(rough_text));
         for Fallback { at, fault, receiver, integration, count } in &self.fallbacks {
             remarks.push(format!(
                 "Messages to {receiver} {integration} that would have had a fallback text: {count}. \
                  The last was at {}: {fault}",
-                terms.time(*at)
+                options.time(*at)
             ));
         }
 

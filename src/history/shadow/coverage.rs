@@ -1,8 +1,8 @@
 //! Works out from a shadow's readings of Alertmanager in which parts of a period it could not compare, and whether the
 //! two configurations were the same. Does no I/O.
 
-use super::record::{Likeness, Reading};
-use crate::{base::clock::Time, history::account::report::Terms};
+use super::record::{ConfigMatch, Reading};
+use crate::{base::clock::Time, history::account::report::ReportOptions};
 
 const GAPS_MAX: usize = 10;
 /// The text for a gap in which the shadow was not running. After each start, the shadow only notes which alerts are
@@ -28,7 +28,7 @@ pub(super) struct Coverage {
     /// Whether some part of the period lies outside all gaps.
     pub has_compared: bool,
     /// The last known result of comparing the two configurations within the period.
-    configurations: Likeness,
+    configurations: ConfigMatch,
     /// The names of the parts in which the configurations last differed, and the time until which they differed.
     differed: Option<(String, Time)>,
 }
@@ -42,7 +42,7 @@ impl Coverage {
             gaps: Vec::new(),
             began: readings.peek().map_or(now, |first| first.at),
             has_compared: false,
-            configurations: Likeness::NotRead,
+            configurations: ConfigMatch::NotRead,
             differed: None,
         };
 
@@ -63,12 +63,12 @@ impl Coverage {
         coverage
     }
 
-    fn note_configurations(&mut self, likeness: Likeness, until: Time) {
-        if let Likeness::Different(parts) = &likeness {
+    fn note_configurations(&mut self, config_match: ConfigMatch, until: Time) {
+        if let ConfigMatch::Different(parts) = &config_match {
             self.differed = Some((parts.clone(), until));
         }
-        if likeness != Likeness::NotRead {
-            self.configurations = likeness;
+        if config_match != ConfigMatch::NotRead {
+            self.configurations = config_match;
         }
     }
 
@@ -84,21 +84,21 @@ impl Coverage {
     }
 
     /// Returns a sentence for the report's headline if the configurations differed, or could not be compared.
-    pub fn configurations_text(&self, terms: &Terms) -> Option<String> {
+    pub fn configurations_text(&self, options: &ReportOptions) -> Option<String> {
         match (&self.configurations, &self.differed) {
-            (Likeness::Different(parts), _) => Some(format!("The two configurations differ in their {parts}.")),
+            (ConfigMatch::Different(parts), _) => Some(format!("The two configurations differ in their {parts}.")),
             (_, Some((parts, until))) => {
-                Some(format!("The two configurations differed in their {parts} until {}.", terms.time(*until)))
+                Some(format!("The two configurations differed in their {parts} until {}.", options.time(*until)))
             }
-            (Likeness::Unreadable, None) => Some("Whether the two configurations differ is not known.".to_owned()),
-            (Likeness::Same | Likeness::NotRead, None) => None,
+            (ConfigMatch::Unreadable, None) => Some("Whether the two configurations differ is not known.".to_owned()),
+            (ConfigMatch::Same | ConfigMatch::NotRead, None) => None,
         }
     }
 
-    pub fn gap_texts(&self, terms: &Terms) -> Vec<String> {
+    pub fn gap_texts(&self, options: &ReportOptions) -> Vec<String> {
         let mut texts = Vec::new();
         if self.began > self.since {
-            texts.push(format!("Firings that began before {} are not compared.", terms.time(self.began)));
+            texts.push(format!("Firings that began before {} are not compared.", options.time(self.began)));
         }
 
         let gaps: Vec<&Gap> = self.gaps.iter().filter(|gap| gap.touches(self.since, self.until)).collect();
@@ -109,7 +109,7 @@ impl Coverage {
 
         for gap in gaps.iter().skip(older) {
             let trouble = gap.trouble.as_deref().unwrap_or(DID_NOT_RUN);
-            texts.push(format!("From {} to {}, {trouble}.", terms.time(gap.from), terms.time(gap.until)));
+            texts.push(format!("From {} to {}, {trouble}.", options.time(gap.from), options.time(gap.until)));
         }
         texts
     }

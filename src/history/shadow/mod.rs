@@ -20,12 +20,12 @@ use self::coverage::Coverage;
 pub use self::{
     comparison::{Comparison, Difference, Tally},
     record::{
-        Cause, Counts, Deliberate, Fallback, Likeness, Line, Notices, Reading, SeenFiring, Sent, TIMER_MARGIN, Timing,
-        Unseen,
+        Cause, ConfigMatch, Counts, Deliberate, Fallback, Line, Notices, Reading, SeenFiring, Sent, TIMER_MARGIN,
+        Timing, Unseen,
     },
 };
 use super::{
-    account::report::Terms,
+    account::report::ReportOptions,
     decision_log::{DecisionsConfig, Query},
 };
 use crate::base::{
@@ -43,7 +43,7 @@ const READING_PREFIX: &[u8] = b"{\"reading\"";
 
 /// The current state of a shadow, which every page of the web UI shows in a banner.
 #[derive(Clone, Default)]
-pub struct Standing {
+pub struct ShadowStatus {
     /// Why notifications are not being compared, or `None` if they are.
     pub trouble: Option<String>,
     /// Whether Alertmanager's alerts cannot be read, so that the shadow's copy is out of date.
@@ -56,7 +56,7 @@ pub struct Standing {
 pub struct ShadowLog {
     /// Alertmanager's URL, without a password.
     pub of: String,
-    pub standing: Mutex<Standing>,
+    pub status: Mutex<ShadowStatus>,
     pub disk: Arc<dyn Disk>,
     pub limits: DecisionsConfig,
 }
@@ -134,12 +134,12 @@ impl ShadowLog {
 
     /// Compares both programs' notifications of the firings that match `query` and began in its period.
     #[must_use]
-    pub fn compare(&self, query: &Query, terms: &Terms, now: Time) -> Comparison {
-        let comparison = blocking::run(|| self.compare_files(query, terms, now));
-        Comparison { of: self.of.clone(), trouble: self.standing.lock().trouble.clone(), ..comparison }
+    pub fn compare(&self, query: &Query, options: &ReportOptions, now: Time) -> Comparison {
+        let comparison = blocking::run(|| self.compare_files(query, options, now));
+        Comparison { of: self.of.clone(), trouble: self.status.lock().trouble.clone(), ..comparison }
     }
 
-    fn compare_files(&self, query: &Query, terms: &Terms, now: Time) -> Comparison {
+    fn compare_files(&self, query: &Query, options: &ReportOptions, now: Time) -> Comparison {
         let since = query.since.unwrap_or_default();
         let first = hour_of(since.checked_sub_signed(TimeDelta::hours(1)).unwrap_or_default());
         let files = self.files();
@@ -151,7 +151,7 @@ impl ShadowLog {
         let coverage = Coverage::new(readings, since, query.until.unwrap_or(now), now);
 
         let others = names.flat_map(|name| self.read_lines(name, false, &is_damaged));
-        let mut comparison = tallying::compare(others.rev(), &coverage, query, terms, now);
+        let mut comparison = tallying::compare(others.rev(), &coverage, query, options, now);
         if is_damaged.get() {
             comparison.gaps.push("A part of the shadow's record cannot be read.".to_owned());
         }

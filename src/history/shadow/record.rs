@@ -31,13 +31,13 @@ pub struct Reading {
     /// Why the shadow cannot compare during this time, or `None` if it can.
     pub trouble: Option<String>,
     #[serde(default)]
-    pub configurations: Likeness,
+    pub configurations: ConfigMatch,
 }
 
 /// Whether Carillon's configuration matches Alertmanager's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub enum Likeness {
+pub enum ConfigMatch {
     #[default]
     NotRead,
     Unreadable,

@@ -11,12 +11,12 @@ use super::{
     comparison::{Comparison, Difference, Tally},
     coverage::Coverage,
     record::{Cause, Counts, Deliberate, Fallback, Line, Notices, SeenFiring, Sent, Unseen},
-    verdict::{Case, Doubt, Verdict},
+    verdict::{Case, Inconclusive, Verdict},
 };
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
-    history::{account::report::Terms, decision_log::Query},
+    history::{account::report::ReportOptions, decision_log::Query},
 };
 
 /// The maximum number of entries in each list of a [`Comparison`].
@@ -34,7 +34,8 @@ struct Rank {
 
 impl Rank {
     fn new(verdict: Verdict, theirs: Option<Time>, ours: Option<Time>) -> Self {
-        let verdict = if matches!(verdict, Verdict::Uncompared(_)) { Verdict::Uncompared(Doubt::Gap) } else { verdict };
+        let verdict =
+            if matches!(verdict, Verdict::Uncompared(_)) { Verdict::Uncompared(Inconclusive::Gap) } else { verdict };
         Rank { verdict, by_carillon: ours.is_some(), by_alertmanager: Reverse(theirs.is_some()) }
     }
 }
@@ -76,7 +77,7 @@ pub(super) fn compare(
     lines: impl Iterator<Item = Line>,
     coverage: &Coverage,
     query: &Query,
-    terms: &Terms,
+    options: &ReportOptions,
     now: Time,
 ) -> Comparison {
     let is_wanted = |receiver: &str| query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(receiver));
@@ -102,7 +103,7 @@ pub(super) fn compare(
     let has_verdict = sums.tallies.values().any(|tally| tally.both + tally.different() > 0);
     Comparison {
         compared: coverage.has_compared || has_verdict,
-        configurations: coverage.configurations_text(terms),
+        configurations: coverage.configurations_text(options),
         receivers: sums.tallies.into_iter().map(|(receiver, tally)| Tally { receiver, ..tally }).collect(),
         unlisted: sums.differences.left_out() + sums.uncompared.left_out() + sums.stale_repeats.left_out(),
         differences: sums.differences.kept.into_values().collect(),
@@ -110,7 +111,7 @@ pub(super) fn compare(
         stale_repeats: sums.stale_repeats.kept.into_values().collect(),
         fallbacks: sums.fallbacks.into_values().collect(),
         rough: sums.rough,
-        gaps: coverage.gap_texts(terms),
+        gaps: coverage.gap_texts(options),
         ..Comparison::default()
     }
 }
@@ -142,7 +143,7 @@ impl Sums {
             let (list, reason) = match verdict {
                 Verdict::Same => continue,
                 Verdict::Uncompared(_) if case.theirs().is_none() => continue,
-                Verdict::Uncompared(doubt) => (&mut self.uncompared, Some(doubt.text())),
+                Verdict::Uncompared(inconclusive) => (&mut self.uncompared, Some(inconclusive.text())),
                 _ => (&mut self.differences, deliberate.map(Deliberate::text).or(case.cause().map(Cause::text))),
             };
             let one = Difference {
@@ -166,7 +167,7 @@ impl Sums {
     }
 
     fn add_unseen(&mut self, Unseen { at, group, receiver, integration, count }: Unseen) {
-        let verdict = Verdict::Uncompared(Doubt::Unseen);
+        let verdict = Verdict::Uncompared(Inconclusive::Unseen);
         self.count(&receiver, verdict, count);
 
         let one = Difference {
@@ -174,7 +175,7 @@ impl Sums {
             receiver,
             integration,
             alertmanager: Some(at),
-            reason: Some(Doubt::Unseen.text().to_owned()),
+            reason: Some(Inconclusive::Unseen.text().to_owned()),
             ..Difference::default()
         };
         self.uncompared.offer(verdict, at, one);
@@ -210,7 +211,7 @@ impl Sums {
             Verdict::Missed => &mut tally.only_alertmanager,
             Verdict::OnlyCarillon => &mut tally.only_carillon,
             Verdict::Late | Verdict::Early => &mut tally.apart,
-            Verdict::Uncompared(Doubt::ShortFiring | Doubt::ShortPause) => &mut tally.short,
+            Verdict::Uncompared(Inconclusive::ShortFiring | Inconclusive::ShortPause) => &mut tally.short,
             Verdict::Uncompared(_) => &mut tally.undecided,
         };
         *column += firings;

@@ -22,13 +22,13 @@ pub(super) enum Verdict {
     Late,
     Early,
     OnlyCarillon,
-    Uncompared(Doubt),
+    Uncompared(Inconclusive),
     Same,
 }
 
 /// Why the notifications of a firing could not be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Doubt {
+pub(super) enum Inconclusive {
     Gap,
     Old,
     Unseen,
@@ -37,15 +37,15 @@ pub(super) enum Doubt {
     ShortPause,
 }
 
-impl Doubt {
+impl Inconclusive {
     pub fn text(self) -> &'static str {
         match self {
-            Doubt::Gap => "it fell into a gap",
-            Doubt::Old => "it began before the shadow started",
-            Doubt::Unseen => "the shadow did not follow this firing",
-            Doubt::Recent => "the other program's flush is still to come",
-            Doubt::ShortFiring => "it ended or was muted before a flush had to come",
-            Doubt::ShortPause => "it fired again so soon that a flush need not have seen its end",
+            Inconclusive::Gap => "it fell into a gap",
+            Inconclusive::Old => "it began before the shadow started",
+            Inconclusive::Unseen => "the shadow did not follow this firing",
+            Inconclusive::Recent => "the other program's flush is still to come",
+            Inconclusive::ShortFiring => "it ended or was muted before a flush had to come",
+            Inconclusive::ShortPause => "it fired again so soon that a flush need not have seen its end",
         }
     }
 }
@@ -99,7 +99,7 @@ impl Case<'_> {
         Some(match (self.theirs(), self.ours()) {
             (None, None) => return None,
             (None, Some(_)) if is_reminder => return None,
-            _ if self.firing.is_old => Verdict::Uncompared(Doubt::Old),
+            _ if self.firing.is_old => Verdict::Uncompared(Inconclusive::Old),
             (Some(theirs), None) => self.carillon_behind(theirs, Verdict::Missed),
             (None, Some(ours)) => self.alertmanager_behind(ours, Verdict::OnlyCarillon),
             (Some(theirs), Some(ours)) if ours > self.in_time_until(theirs) => {
@@ -108,7 +108,7 @@ impl Case<'_> {
             (Some(theirs), Some(ours)) if theirs > self.flush_after(ours) => {
                 self.alertmanager_behind(ours, Verdict::Early)
             }
-            (Some(theirs), Some(ours)) if self.are_apart_in_gap(theirs, ours) => Verdict::Uncompared(Doubt::Gap),
+            (Some(theirs), Some(ours)) if self.are_apart_in_gap(theirs, ours) => Verdict::Uncompared(Inconclusive::Gap),
             (Some(_), Some(_)) => Verdict::Same,
         })
     }
@@ -134,8 +134,8 @@ impl Case<'_> {
 
         // Carillon has to meet only those deadlines that Alertmanager met too.
         let mut deadlines = [timing.first_flush, timing.due].into_iter().flatten().map(with_margin);
-        let owed_at = deadlines.find(|deadline| theirs <= *deadline).unwrap_or(next_flush);
-        owed_at.min(next_flush).max(noticed)
+        let due_at = deadlines.find(|deadline| theirs <= *deadline).unwrap_or(next_flush);
+        due_at.min(next_flush).max(noticed)
     }
 
     /// Returns the verdict when Carillon notified late or not at all: `blame`, unless the case is inconclusive.
@@ -143,7 +143,7 @@ impl Case<'_> {
         let timing = self.timing();
         let noticed = after(theirs, timing.lag_seconds);
         if self.now <= noticed {
-            return Verdict::Uncompared(Doubt::Recent);
+            return Verdict::Uncompared(Inconclusive::Recent);
         }
         if self.cause().is_some_and(Cause::is_certain) {
             return blame;
@@ -151,19 +151,19 @@ impl Case<'_> {
 
         let due = timing.due.map(with_margin);
         let decided = [due, self.firing.until, self.ours()].into_iter().flatten().min().unwrap_or(self.now);
-        let was_owed = due.is_some_and(|due| due < self.ours().unwrap_or(self.now));
+        let was_due = due.is_some_and(|due| due < self.ours().unwrap_or(self.now));
         let may_be_phase = self.cause().is_none_or(|cause| cause == Cause::LongerTimers);
 
         if self.has_gap_until(decided.max(noticed)) {
-            Verdict::Uncompared(Doubt::Gap)
+            Verdict::Uncompared(Inconclusive::Gap)
         } else if self.now <= decided {
-            Verdict::Uncompared(Doubt::Recent)
+            Verdict::Uncompared(Inconclusive::Recent)
         } else if self.we_continue() && may_be_phase {
-            Verdict::Uncompared(Doubt::ShortPause)
-        } else if was_owed || self.cause().is_some() {
+            Verdict::Uncompared(Inconclusive::ShortPause)
+        } else if was_due || self.cause().is_some() {
             blame
         } else {
-            Verdict::Uncompared(Doubt::ShortFiring)
+            Verdict::Uncompared(Inconclusive::ShortFiring)
         }
     }
 
@@ -171,18 +171,18 @@ impl Case<'_> {
     fn alertmanager_behind(&self, ours: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let decided = self.flush_after(ours);
-        let was_owed = timing.due.is_some() && self.has_outlasted_flush();
+        let was_due = timing.due.is_some() && self.has_outlasted_flush();
 
         if self.has_gap_until(decided) {
-            Verdict::Uncompared(Doubt::Gap)
+            Verdict::Uncompared(Inconclusive::Gap)
         } else if self.now <= decided {
-            Verdict::Uncompared(Doubt::Recent)
+            Verdict::Uncompared(Inconclusive::Recent)
         } else if self.they_continue() {
-            Verdict::Uncompared(Doubt::ShortPause)
-        } else if was_owed || !timing.was_unmuted || self.cause() == Some(Cause::StillLogged) {
+            Verdict::Uncompared(Inconclusive::ShortPause)
+        } else if was_due || !timing.was_unmuted || self.cause() == Some(Cause::StillLogged) {
             blame
         } else {
-            Verdict::Uncompared(Doubt::ShortFiring)
+            Verdict::Uncompared(Inconclusive::ShortFiring)
         }
     }
 
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_is_blamed_for_a_page_that_was_due_or_has_a_cause() {
+    fn a_program_is_blamed_only_if_the_notification_was_due_or_the_cause_is_known() {
         for (story, wanted) in [
             (Story { ours: Some(114), ..OPENS }, Same),
             (Story { ours: Some(120), ..OPENS }, Late),
@@ -282,27 +282,30 @@ mod tests {
             (Story { ours: Some(165), ..JOINS }, Late),
             (Story { theirs: Some(300), ours: Some(110), ..JOINS }, Early),
             (Story { theirs: None, ours: Some(110), ..JOINS }, OnlyCarillon),
-            (Story { theirs: Some(998), ..JOINS }, Uncompared(Doubt::Recent)),
+            (Story { theirs: Some(998), ..JOINS }, Uncompared(Inconclusive::Recent)),
             (Story { gap: Some((500, 600)), ..JOINS }, Missed),
-            (Story { gap: Some((50, 100)), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), ..JOINS }, Uncompared(Inconclusive::Gap)),
             (Story { gap: Some((50, 100)), ours: Some(111), ..JOINS }, Same),
-            (Story { gap: Some((50, 100)), cause: Some(Cause::Inhibition), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), cause: Some(Cause::Inhibition), ..JOINS }, Uncompared(Inconclusive::Gap)),
             (Story { gap: Some((50, 100)), cause: Some(Cause::NoRoute), ..JOINS }, Missed),
-            (Story { gap: Some((50, 100)), ours: Some(128), ..JOINS }, Uncompared(Doubt::Gap)),
-            (Story { gap: Some((50, 100)), theirs: Some(128), ours: Some(110), ..JOINS }, Uncompared(Doubt::Gap)),
-            (Story { gap: Some((115, 120)), ours: Some(128), ..JOINS }, Uncompared(Doubt::Gap)),
+            (Story { gap: Some((50, 100)), ours: Some(128), ..JOINS }, Uncompared(Inconclusive::Gap)),
+            (
+                Story { gap: Some((50, 100)), theirs: Some(128), ours: Some(110), ..JOINS },
+                Uncompared(Inconclusive::Gap),
+            ),
+            (Story { gap: Some((115, 120)), ours: Some(128), ..JOINS }, Uncompared(Inconclusive::Gap)),
             (Story { gap: Some((500, 600)), ours: Some(128), ..JOINS }, Same),
             (Story { cause: Some(Cause::TimeInterval), ours: Some(128), ..JOINS }, Late),
             (Story { cause: Some(Cause::TimeInterval), ours: Some(114), ..JOINS }, Same),
             (Story { cause: Some(Cause::StillLogged), ours: Some(128), ..JOINS }, Same),
-            (BRIEF, Uncompared(Doubt::ShortFiring)),
+            (BRIEF, Uncompared(Inconclusive::ShortFiring)),
             (Story { ours: Some(111), ..BRIEF }, Same),
-            (Story { theirs: None, ours: Some(110), ..BRIEF }, Uncompared(Doubt::ShortFiring)),
+            (Story { theirs: None, ours: Some(110), ..BRIEF }, Uncompared(Inconclusive::ShortFiring)),
             (Story { cause: Some(Cause::LongerTimers), ..BRIEF }, Missed),
             (OF_0_4_0, Missed),
             (Story { ours: Some(170), ..OF_0_4_0 }, Same),
             (Story { ours: Some(171), ..OF_0_4_0 }, Late),
-            (Story { until: 160, ..OF_0_4_0 }, Uncompared(Doubt::ShortFiring)),
+            (Story { until: 160, ..OF_0_4_0 }, Uncompared(Inconclusive::ShortFiring)),
         ] {
             assert_eq!(verdict(story), Some(wanted), "{story:?}");
         }

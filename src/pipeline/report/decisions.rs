@@ -481,7 +481,7 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
 
     Attempt {
         number: record.follow_up.earlier_failures.saturating_add(1),
-        sent: request.requested_at,
+        requested_at: request.requested_at,
         took: moment.since(request.began),
         error,
         kind,

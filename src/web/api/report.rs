@@ -17,10 +17,10 @@ use super::{
 };
 use crate::history::{
     account::{
-        Account,
-        report::{Report, Row, Terms},
+        MergedHistory,
+        report::{Report, ReportOptions, Row},
     },
-    decision_log::{Download, Query},
+    decision_log::{DownloadPermit, Query},
 };
 
 pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
@@ -28,7 +28,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let text = |name| parameters.last(name).filter(|text| !text.is_empty());
     let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
     let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
-    let terms = Terms::read(text("by"), text("night"), text("tz"))
+    let terms = ReportOptions::read(text("by"), text("night"), text("tz"))
         .map_err(|(name, why)| BadParameter(format!("bad {name}: {why}")))?;
 
     let format = text("format").unwrap_or("json");
@@ -45,8 +45,8 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
         .map_or(Ok(true), str::parse)
         .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
 
-    let download = handles.decisions.room().download().await;
-    let mut account = Account::read(&handles.decisions, &query, now).await;
+    let download = handles.decisions.limiter().download_permit().await;
+    let mut account = MergedHistory::read(&handles.decisions, &query, now).await;
     let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
     drop(account);
@@ -85,7 +85,7 @@ fn one_by_one<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::Er
     serializer.collect_seq(rows.iter().map(|row| json!(row)))
 }
 
-fn csv_file(report: &Report, download: Download) -> Answer {
+fn csv_file(report: &Report, download: DownloadPermit) -> Answer {
     let mut text = report.csv();
     // Spreadsheets take the encoding from the byte order mark.
     text.insert(0, '\u{feff}');

@@ -180,7 +180,7 @@ impl<'a> Context<'a> {
                 Health::of(&cluster, self.store_is_degraded())
             },
             is_cut_off: cluster.settled && reached(&cluster) == Answered::Few,
-            shadow: self.shadow().map(|log| (log.of.clone(), log.standing.lock().clone())),
+            shadow: self.shadow().map(|log| (log.of.clone(), log.status.lock().clone())),
             login: request.user.name.clone(),
             read_only: !request.may_write(),
             token: request.token.clone(),

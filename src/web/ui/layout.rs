@@ -6,7 +6,7 @@ use super::{
     snapshot::failing::FailingReceiver,
     times::Moment,
 };
-use crate::{alert::Answered, cluster::MemberlessAddress, history::shadow::Standing, web::api::ClusterStatus};
+use crate::{alert::Answered, cluster::MemberlessAddress, history::shadow::ShadowStatus, web::api::ClusterStatus};
 
 /// The tabs in the header. [`Tab::None`] is for a page that belongs to no tab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct Layout {
     /// Whether this node reaches at most half of its cluster.
     pub is_cut_off: bool,
     /// If this node is a shadow: the URL of the Alertmanager that it follows, and the state of the comparison.
-    pub shadow: Option<(String, Standing)>,
+    pub shadow: Option<(String, ShadowStatus)>,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,

@@ -12,7 +12,7 @@ use carillon::{
     },
     base::{clock::Clock, storage::MemoryDisk},
     config::server_flags::Options,
-    history::{account::report::Terms, decision_log::Query, shadow::Comparison},
+    history::{account::report::ReportOptions, decision_log::Query, shadow::Comparison},
     integrations::{Notification, Notifier, NotifyFuture},
 };
 use futures_util::future::BoxFuture;
@@ -185,7 +185,7 @@ pub fn play(life: &Life, flags: &str) -> Outcome {
     assert!(running.reader.try_join_next().is_none(), "the shadow's task has died");
 
     let log = running.node.api.shadow.as_ref().unwrap();
-    let report = log.compare(&Query::default(), &Terms::default(), wall(life.length + SECOND));
+    let report = log.compare(&Query::default(), &ReportOptions::default(), wall(life.length + SECOND));
     let ours = trial.mentions.lock().clone();
     Outcome { theirs, ours, logged, report }
 }

@@ -19,7 +19,7 @@ use crate::{
         },
         table::Table,
     },
-    history::account::report::{Report, Row, Terms},
+    history::account::report::{Report, ReportOptions, Row},
 };
 
 #[derive(Default)]
@@ -40,7 +40,7 @@ impl Comparison {
         [old, new]: [&Played<'_>; 2],
         destinations: &Destinations<'_>,
         firings: &[&Firing],
-        terms: &Terms,
+        terms: &ReportOptions,
         delay_max: Duration,
     ) -> Self {
         let mut all = Comparison::default();
@@ -55,7 +55,7 @@ impl Comparison {
         [old, new]: [&Played<'_>; 2],
         destinations: &Destinations<'_>,
         firing: &Firing,
-        terms: &Terms,
+        terms: &ReportOptions,
         delay_max: Duration,
     ) {
         let before = old.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
@@ -125,7 +125,7 @@ impl Comparison {
     pub fn print(
         &self,
         [old, new]: [&Report; 2],
-        terms: &Terms,
+        terms: &ReportOptions,
         form: Output,
         out: &mut dyn Write,
     ) -> Result<(), CtlError> {

@@ -35,7 +35,7 @@ use crate::{
     },
     config::{Loaded, Route},
     go::url::Url,
-    history::account::report::Terms,
+    history::account::report::ReportOptions,
     state::silence::ACK_PREFIX,
 };
 
@@ -229,7 +229,7 @@ async fn fetch(
 async fn silences(
     context: &Context,
     (from, until): (Time, Time),
-    terms: &Terms,
+    terms: &ReportOptions,
 ) -> Result<(Vec<ScriptedSilence>, String), CtlError> {
     let mut all = Vec::new();
     for silence in context.server().await?.silences(&[]).await?.into_iter().map(|item| item.value) {

@@ -15,8 +15,8 @@ use crate::{
     config::Loaded,
     history::{
         account::{
-            Account, Collector,
-            report::{Report, Terms},
+            Collector, MergedHistory,
+            report::{Report, ReportOptions},
         },
         decision_log::{Muted, Query},
     },
@@ -33,7 +33,7 @@ type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
 pub struct Played<'l> {
     pub file: &'l Loaded,
     router: Router,
-    account: Account,
+    account: MergedHistory,
     pub report: Report,
     pub notified: Notified,
 }
@@ -72,7 +72,7 @@ pub fn play<'l>(
     file: &'l Loaded,
     script: &Script,
     (from, until): (Time, Time),
-    terms: &Terms,
+    terms: &ReportOptions,
     context: &Context,
 ) -> Result<Played<'l>, CtlError> {
     let mut collector = Collector::new(&Query { since: Some(from), ..Query::default() }, until);

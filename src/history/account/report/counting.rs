@@ -12,12 +12,12 @@ use std::{
 use chrono::TimeDelta;
 use xxhash_rust::xxh64::xxh64;
 
-use super::{Row, Terms};
+use super::{ReportOptions, Row};
 use crate::{
     alert::{Fingerprint, FingerprintMap},
     base::clock::Time,
     history::{
-        account::{Account, FLAPPING_FROM, Failure, NeverDelivered, Notified},
+        account::{FLAPPING_FROM, Failure, MergedHistory, NeverDelivered, Notified},
         decision_log::{Slot, Why},
     },
     state::silence::Silence,
@@ -33,8 +33,8 @@ const ROWS_SHARE: usize = 8;
 const ROW_BYTES: usize = 300;
 
 pub(super) struct Counter<'a> {
-    account: &'a Account,
-    terms: &'a Terms,
+    history: &'a MergedHistory,
+    options: &'a ReportOptions,
     /// The notifications and failures to count, by receiver and integration.
     events: BTreeMap<&'a str, BTreeMap<&'a Slot, Vec<Event<'a>>>>,
     /// The silences that are acknowledgements, sorted by start.
@@ -68,13 +68,13 @@ struct Subjects {
 }
 
 impl Subjects {
-    fn new(account: &Account, terms: &Terms) -> Self {
+    fn new(history: &MergedHistory, options: &ReportOptions) -> Self {
         let mut subjects = Subjects { by_alert: FingerprintMap::default(), examples: vec![None], bytes: 0 };
-        subjects.by_alert.reserve(account.alerts.len());
+        subjects.by_alert.reserve(history.alerts.len());
 
         let mut by_hash = HashMap::from([(xxh64(b"", 0), 0)]);
-        for (alert, past) in &account.alerts {
-            let value = terms.value(&past.labels);
+        for (alert, timeline) in &history.alerts {
+            let value = options.value(&timeline.labels);
             let number = by_hash.entry(xxh64(value.as_bytes(), 0)).or_insert_with(|| {
                 subjects.bytes += value.len();
                 subjects.examples.push(Some(*alert));
@@ -103,15 +103,20 @@ impl<'a> Event<'a> {
 }
 
 impl<'a> Counter<'a> {
-    pub fn new(account: &'a Account, from: Time, terms: &'a Terms, silences: &'a [Arc<Silence>]) -> Self {
+    pub fn new(
+        history: &'a MergedHistory,
+        from: Time,
+        options: &'a ReportOptions,
+        silences: &'a [Arc<Silence>],
+    ) -> Self {
         // After filtering, a notification may have only alerts that were cut from its message. It is not counted.
         let has_alerts = |sent: &&Notified| sent.is_firing || sent.resolved.iter().any(|alert| !sent.has_cut(*alert));
-        let sent = account.notifications.iter().filter(|notified| notified.at >= from).filter(has_alerts);
+        let sent = history.notifications.iter().filter(|notified| notified.at >= from).filter(has_alerts);
         let sent =
-            sent.map(|notified| (&notified.target, Event::Sent { notified, is_night: terms.is_night(notified.at) }));
-        let failed = account.failures.iter().filter(|failure| failure.last >= from);
+            sent.map(|notified| (&notified.target, Event::Sent { notified, is_night: options.is_night(notified.at) }));
+        let failed = history.failures.iter().filter(|failure| failure.last >= from);
         let failed = failed.map(|failure| (&failure.target, Event::Failed(failure)));
-        let lost = account.never_delivered.iter().filter(|lost| lost.at >= from);
+        let lost = history.never_delivered.iter().filter(|lost| lost.at >= from);
         let lost = lost.map(|lost| (&lost.target, Event::Lost(lost)));
 
         let mut events: BTreeMap<_, BTreeMap<_, Vec<_>>> = BTreeMap::new();
@@ -123,7 +128,7 @@ impl<'a> Counter<'a> {
             silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
         acknowledgements.sort_by_key(|each| each.starts_at);
 
-        Counter { account, terms, events, acknowledgements }
+        Counter { history, options, events, acknowledgements }
     }
 
     pub fn total(&self) -> Row {
@@ -145,17 +150,18 @@ impl<'a> Counter<'a> {
     /// Returns a row for each subject and receiver, sorted by the number of firing notifications, highest first. Also
     /// returns the number of rows that were left out because of the memory limit.
     pub fn subjects(&self) -> (Vec<Row>, usize) {
-        let subjects = Subjects::new(self.account, self.terms);
+        let subjects = Subjects::new(self.history, self.options);
         let row_bytes = ROW_BYTES + subjects.bytes / subjects.examples.len();
-        let rows_max = self.account.turn.as_ref().map_or(usize::MAX, |turn| turn.bytes_max / ROWS_SHARE / row_bytes);
+        let rows_max =
+            self.history.permit.as_ref().map_or(usize::MAX, |permit| permit.bytes_max / ROWS_SHARE / row_bytes);
 
         let mut rows = Vec::new();
         let mut count = 0;
         for (&receiver, integrations) in &self.events {
             for part in 0..subjects.examples.len().div_ceil(SUBJECTS_AT_ONCE) {
                 for (subject, tally) in self.busiest(integrations, &subjects, part) {
-                    let example = subjects.examples[subject].and_then(|alert| self.account.alerts.get(&alert));
-                    let value = example.map(|past| self.terms.value(&past.labels)).unwrap_or_default();
+                    let example = subjects.examples[subject].and_then(|alert| self.history.alerts.get(&alert));
+                    let value = example.map(|timeline| self.options.value(&timeline.labels)).unwrap_or_default();
                     rows.push(Row { value: Some(value), receiver: receiver.to_owned(), ..self.finish(tally) });
                     count += 1;
 
@@ -212,7 +218,7 @@ impl<'a> Counter<'a> {
                 let is_own = |alert: &&Fingerprint| only.is_none_or(|(all, subject)| all.of(**alert) == subject);
                 let mut is_firing = only.is_none() && notified.is_firing;
                 for alert in notified.firing.iter().filter(is_own).filter(|alert| !notified.has_cut(**alert)) {
-                    let firing = self.account.alerts.get(alert).and_then(|past| past.firing_at(notified.at));
+                    let firing = self.history.alerts.get(alert).and_then(|timeline| timeline.firing_at(notified.at));
                     let Some(firing) = firing else { continue };
 
                     let first = tally.firings.entry((*alert, firing.start)).or_insert(notified.at);
@@ -240,15 +246,15 @@ impl<'a> Counter<'a> {
 
         let mut waits = Vec::new();
         for (&(alert, start), &notified_at) in &tally.firings {
-            let Some(past) = self.account.alerts.get(&alert) else { continue };
-            let Some(firing) = past.firing_at(start) else { continue };
+            let Some(timeline) = self.history.alerts.get(&alert) else { continue };
+            let Some(firing) = timeline.firing_at(start) else { continue };
             row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
 
             let earlier = self.acknowledgements.partition_point(|each| each.starts_at < notified_at);
-            let is_last = past.firings.last() == Some(firing);
-            let end = firing.end.unwrap_or(if is_last { self.account.until } else { firing.seen });
+            let is_last = timeline.firings.last() == Some(firing);
+            let end = firing.end.unwrap_or(if is_last { self.history.until } else { firing.last_seen });
             let mut during = self.acknowledgements[earlier..].iter().take_while(|each| each.starts_at <= end);
-            if let Some(first) = during.find(|each| each.matches(&past.labels)) {
+            if let Some(first) = during.find(|each| each.matches(&timeline.labels)) {
                 waits.push((first.starts_at - notified_at).num_seconds());
             }
         }

@@ -26,7 +26,7 @@ pub(super) async fn get(
 ) -> Result<Answer, BadParameter> {
     let query = parse_query(alerts, mode, now, parameters)?;
 
-    let download = reader.room().download().await;
+    let download = reader.limiter().download_permit().await;
     let page =
         if parameters.flag("local", false) { reader.local(&query).await } else { reader.everywhere(&query).await };
     Ok(serialized::answer_in(&PageView::of(&page), |text| download.of(text)))

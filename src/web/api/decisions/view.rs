@@ -206,7 +206,7 @@ impl<'a> AttemptView<'a> {
 
         AttemptView {
             number: attempt.number,
-            sent: ApiTime(attempt.sent),
+            sent: ApiTime(attempt.requested_at),
             seconds: attempt.took.as_micros() as f64 / 1e6,
             error: attempt.error.as_deref(),
             kind,
@@ -290,7 +290,7 @@ mod tests {
     async fn the_duration_of_an_attempt_is_cut_off_to_microseconds() {
         let attempt = Attempt {
             number: 1,
-            sent: Time::UNIX_EPOCH,
+            requested_at: Time::UNIX_EPOCH,
             took: Duration::from_nanos(1_500_000_999),
             error: None,
             kind: Some("k".into()),

@@ -4,7 +4,7 @@ use chrono::{DurationRound as _, NaiveDateTime, TimeDelta};
 
 use crate::{
     base::clock::Time,
-    history::account::{Account, report::Terms},
+    history::account::{MergedHistory, report::ReportOptions},
     web::ui::{
         html::count,
         shared::search::Search,
@@ -38,7 +38,7 @@ pub struct Bar {
 }
 
 impl Chart {
-    pub fn of(account: &Account, search: &Search<'_>, time: &LocalTime, terms: &Terms) -> Self {
+    pub fn of(account: &MergedHistory, search: &Search<'_>, time: &LocalTime, terms: &ReportOptions) -> Self {
         // If the history is shorter than the period, the chart covers only the history, but at least an hour.
         let from = account.from.min(account.until - TimeDelta::hours(1)).max(search.since);
         let hours = (account.until - from).num_hours();

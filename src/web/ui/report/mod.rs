@@ -34,8 +34,8 @@ use crate::{
     go::text::format_api_time,
     history::{
         account::{
-            Account, FLAPPING_FROM, Notified,
-            report::{Report, Row, Terms},
+            FLAPPING_FROM, MergedHistory, Notified,
+            report::{Report, ReportOptions, Row},
         },
         decision_log::{Query, Why},
         shadow::{Comparison, Difference, Tally},
@@ -64,7 +64,7 @@ struct ReportPage<'r> {
     heartbeats: Option<(String, String)>,
     chart: Chart,
     shadow: Option<&'r Comparison>,
-    terms: &'r Terms,
+    terms: &'r ReportOptions,
     subjects: Vec<Subject<'r>>,
     receivers: Part<&'r Row>,
     tallies: Part<&'r Tally>,
@@ -122,25 +122,27 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let mut search = Search::read(cx, "report", if is_shift { "12h" } else { "168h" });
     let now = request.time.now;
 
-    let terms =
-        Terms::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(|(name, why)| {
+    let terms = ReportOptions::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(
+        |(name, why)| {
             search.errors.push(format!("{name}: {why}"));
-            Terms::default()
-        });
-    let terms = Terms { zone: request.time.zone, ..terms };
+            ReportOptions::default()
+        },
+    );
+    let terms = ReportOptions { zone: request.time.zone, ..terms };
 
     let (mut account, last_failures) = account_with_last_failures(cx, &search).await;
     let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
-    let leave_out = |account: &mut Account| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
+    let leave_out = |account: &mut MergedHistory| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
     let left_out = leave_out(&mut account);
 
-    let report_from = |from: Time, terms: &Terms| Report::of(&account, from, terms, &all, silences.kept_from(now));
+    let report_from =
+        |from: Time, terms: &ReportOptions| Report::of(&account, from, terms, &all, silences.kept_from(now));
     let shift = |from: Time| {
         shift::text(
             cx,
             &search.filter,
-            &report_from(from, &Terms { by: BY[0].to_owned(), ..terms.clone() }),
+            &report_from(from, &ReportOptions { by: BY[0].to_owned(), ..terms.clone() }),
             &terms,
             &all,
             &last_failures,
@@ -182,7 +184,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let before = previous_period(cx, &search, account).await.map(|mut before| {
         leave_out(&mut before);
         // Only the totals of the previous period are shown, so do not count by a label.
-        let terms = Terms { by: String::new(), ..terms.clone() };
+        let terms = ReportOptions { by: String::new(), ..terms.clone() };
         Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
     });
 
@@ -245,7 +247,7 @@ fn wait(row: &Row) -> String {
 
 /// Reads the history of `search`, and finds the integrations whose last attempt failed. With a filter, an alert outside
 /// the filter may have reached the receiver since, so the history of all alerts is then read too.
-async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (Account, Vec<LastFailure>) {
+async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
     let account = search.account(cx).await;
     let mut failures = LastFailure::all(cx.config, &account);
     let selects_alerts = !search.query.matchers.is_empty() || !search.query.words.is_empty();
@@ -265,7 +267,7 @@ async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (A
 
 /// Replaces `history` with that of the preceding period of the same length. Returns `None` if the logs do not cover
 /// both periods completely.
-async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: Account) -> Option<Account> {
+async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: MergedHistory) -> Option<MergedHistory> {
     if account.from != search.since {
         return None;
     }
@@ -277,7 +279,7 @@ async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: Account
     (before.from == since).then_some(before)
 }
 
-fn figures(report: &Report, before: Option<&Report>, terms: &Terms) -> Vec<(String, String, Option<String>)> {
+fn figures(report: &Report, before: Option<&Report>, terms: &ReportOptions) -> Vec<(String, String, Option<String>)> {
     let total = &report.total;
     let figure = |of: fn(&Row) -> usize, words: String| {
         (number(of(total)), words, before.map(|before| number(of(&before.total))))
@@ -349,7 +351,7 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
 
 /// Returns the newest notifications whose time `wanted` accepts, and whether there are more. The integrations of one
 /// receiver share a row.
-fn pages(cx: &Context<'_>, account: &Account, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
+fn pages(cx: &Context<'_>, account: &MergedHistory, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
     let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
         let firing: Vec<_> = sent.firing.iter().filter(|alert| !sent.has_cut(**alert)).collect();

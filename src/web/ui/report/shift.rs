@@ -9,8 +9,8 @@ use crate::{
     base::clock::Time,
     config::Config,
     history::account::{
-        Account, FLAPPING_FROM, Failure,
-        report::{Report, Row, Terms},
+        FLAPPING_FROM, Failure, MergedHistory,
+        report::{Report, ReportOptions, Row},
     },
     pipeline::on_call::EXPECTED_LABEL,
     state::silence::{Silence, State},
@@ -39,7 +39,7 @@ pub struct LastFailure {
 impl LastFailure {
     /// Returns the last failures of the integrations that are still configured. The heartbeats must not yet have been
     /// removed from `history`.
-    pub fn all(config: &Config, account: &Account) -> Vec<LastFailure> {
+    pub fn all(config: &Config, account: &MergedHistory) -> Vec<LastFailure> {
         let configured = |failure: &Failure| {
             let kind = failure.target.integration_in(config)?.kind;
             let error = format!("{kind}: {}", plain_error(&failure.error));
@@ -53,7 +53,7 @@ pub fn text(
     cx: &Context<'_>,
     filter: &Filter,
     report: &Report,
-    terms: &Terms,
+    terms: &ReportOptions,
     silences: &[Arc<Silence>],
     failures: &[LastFailure],
 ) -> String {
@@ -86,7 +86,7 @@ fn failing_receivers<'f>(
     snapshot: &Snapshot,
     filter: &Filter,
     last_failures: impl Iterator<Item = &'f LastFailure>,
-    terms: &Terms,
+    terms: &ReportOptions,
 ) {
     let mut lines = BTreeMap::new();
     for LastFailure { receiver, at, error } in last_failures {
@@ -137,7 +137,7 @@ fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s Sho
     alerts
 }
 
-fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], terms: &Terms) {
+fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], terms: &ReportOptions) {
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
     for &alert in alerts {
@@ -174,7 +174,7 @@ fn coming_silences(
     cx: &Context<'_>,
     filter: &Filter,
     alerts: &[&ShownAlert],
-    terms: &Terms,
+    terms: &ReportOptions,
     silences: &[Arc<Silence>],
 ) {
     let now = cx.request.time.now;

@@ -6,7 +6,7 @@ use super::{filter::Filter, filter_field::FilterField, receivers::Receivers};
 use crate::{
     base::clock::Time,
     history::{
-        account::{Account, Gap},
+        account::{Gap, MergedHistory},
         decision_log::{Pattern, Query},
     },
     web::ui::{address::Address, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
@@ -83,14 +83,14 @@ impl<'r> Search<'r> {
     }
 
     /// Reads the history that this search selects. The result is empty if the request has errors.
-    pub async fn account(&self, cx: &Context<'_>) -> Account {
+    pub async fn account(&self, cx: &Context<'_>) -> MergedHistory {
         let now = self.request.time.now;
         if self.errors.is_empty() {
-            let mut account = Account::read(cx.decisions(), &self.query, now).await;
+            let mut account = MergedHistory::read(cx.decisions(), &self.query, now).await;
             name_missing_nodes(cx, &mut account);
             account
         } else {
-            Account { from: now, until: now, ..Account::default() }
+            MergedHistory { from: now, until: now, ..MergedHistory::default() }
         }
     }
 
@@ -134,7 +134,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
 }
 
 /// Replaces the node names in the gaps of `history` with their display names.
-pub fn name_missing_nodes(cx: &Context<'_>, account: &mut Account) {
+pub fn name_missing_nodes(cx: &Context<'_>, account: &mut MergedHistory) {
     for gap in &mut account.gaps {
         if let Gap::Node(name, _) = gap {
             *name = node_text(&cx.cluster(), name).into();
@@ -144,7 +144,7 @@ pub fn name_missing_nodes(cx: &Context<'_>, account: &mut Account) {
 
 /// Describes the gaps of `history`. It leaves out that the logs begin after the start of the period, because the page's
 /// heading already gives their start.
-pub fn gaps(time: &LocalTime, account: &Account) -> Vec<String> {
+pub fn gaps(time: &LocalTime, account: &MergedHistory) -> Vec<String> {
     let from = time.short(account.from);
     account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
 }

@@ -24,7 +24,7 @@ use crate::{
     },
     config::{Loaded, server_flags::ShownFlag},
     history::{
-        account::Account,
+        account::MergedHistory,
         decision_log::{Query, RECENT, Reader},
     },
     integrations::Degradation,
@@ -87,7 +87,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     }
 
     let now = request.time.now;
-    let account = Account::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+    let account = MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
     let gaps = gaps(&request.time, &account);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);

@@ -10,7 +10,7 @@ use askama::Template;
 
 use crate::{
     base::clock::Time,
-    history::account::{Account, Gap, Target},
+    history::account::{Gap, MergedHistory, Target},
     pipeline::dispatch::Dispatcher,
     web::ui::{
         context::Context,
@@ -163,7 +163,7 @@ fn slot_of(now: Time, at: Time) -> usize {
     (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
 }
 
-fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
+fn attempts(account: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
     let key = |target: &Target| {
         (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
     };
@@ -174,7 +174,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
         entry.sent[slot_of(now, notified.at)] += 1;
         entry.took.extend(notified.took);
         entry.last = Some((notified.at, None));
-        entry.faults.extend(notified.fault.clone().map(|fault| (notified.at, fault)));
+        entry.faults.extend(notified.degradation.clone().map(|fault| (notified.at, fault)));
     }
 
     for lost in &account.never_delivered {
@@ -200,7 +200,7 @@ fn attempts(account: &Account, now: Time) -> BTreeMap<Key, Attempts> {
 
 /// Builds the requested page of the table. The whole table has a row for each integration of each receiver, including
 /// those that sent nothing.
-pub fn table(cx: &Context<'_>, account: &Account, dispatcher: &Dispatcher) -> Table {
+pub fn table(cx: &Context<'_>, account: &MergedHistory, dispatcher: &Dispatcher) -> Table {
     let time = &cx.request.time;
     let record = if cx.shadow().is_some() {
         Record::OfShadow
@@ -338,7 +338,7 @@ mod tests {
             integration: Some(Slot { kind: "email".into(), index: 0 }),
             attempt: Some(Attempt {
                 number: 11,
-                sent: noon(),
+                requested_at: noon(),
                 took,
                 error: error.clone(),
                 kind: None,

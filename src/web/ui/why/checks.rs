@@ -11,7 +11,7 @@ use crate::{
         durations::{CLAIM_AGE_MAX, CLOCK_ERROR, NETWORK_DELAY, QUESTION_LIMIT},
     },
     history::{
-        account::{Firing, Past, Target},
+        account::{AlertTimeline, Firing, Target},
         decision_log::{Alert, Decision, Muted, Outcome, Phase, Slot, Status, Why},
     },
 };
@@ -126,7 +126,7 @@ impl Checks {
     }
 
     /// Returns the checks that belong to `firing`, oldest first.
-    pub fn of(&self, past: &Past, firing: &Firing) -> Vec<&Check> {
+    pub fn of(&self, past: &AlertTimeline, firing: &Firing) -> Vec<&Check> {
         let starts =
             self.by_start.range(firing.start..).take_while(|(start, _)| past.firing_at(**start) == Some(firing));
         let mut checks: Vec<&Check> = starts.flat_map(|(_, checks)| checks).collect();
@@ -162,12 +162,12 @@ impl Request {
     fn of(decision: &Decision, alert: &Alert) -> Option<Self> {
         let (node, at, progress) = match (&decision.attempt, &decision.claim) {
             (Some(attempt), _) if decision.outcome != Outcome::Stopped => {
-                (&decision.node, attempt.sent, Progress::Ended(decision.last))
+                (&decision.node, attempt.requested_at, Progress::Ended(decision.last))
             }
-            (Some(attempt), _) if alert.notified => (&decision.node, attempt.sent, Progress::Sending),
+            (Some(attempt), _) if alert.notified => (&decision.node, attempt.requested_at, Progress::Sending),
             // The merged history has only the notifications that included the alert, so record the end of the others
             // here.
-            (None, Some(claim)) if decision.is_witnessed() && !alert.notified => {
+            (None, Some(claim)) if decision.is_peer_notification() && !alert.notified => {
                 (&claim.holder, decision.tick?, Progress::Ended(decision.log?.at))
             }
             (None, Some(claim)) if alert.muted.is_none() => match claim.phase {
@@ -212,7 +212,7 @@ impl Found {
         if let Some(attempt) = &decision.attempt
             && decision.outcome == Outcome::Failed
             && alert.notified
-            && (fires || alert.ends_at > Some(attempt.sent))
+            && (fires || alert.ends_at > Some(attempt.requested_at))
         {
             return Found::Failed(attempt.error.as_deref().unwrap_or("no answer").to_owned());
         }
@@ -223,7 +223,7 @@ impl Found {
                 Outcome::NotDue | Outcome::Muted if decision.why != Why::NoLongerDue => {
                     Found::Ended { due_since: None }
                 }
-                _ if decision.is_witnessed() => Found::Ended { due_since: None },
+                _ if decision.is_peer_notification() => Found::Ended { due_since: None },
                 _ => Found::Ended { due_since: decision.tick },
             };
         }
@@ -269,7 +269,7 @@ mod tests {
         let mut sent = decision(sender, began_ms + 2000, Outcome::Notified, Why::FirstNotification);
         sent.attempt = Some(Attempt {
             number: 1,
-            sent: Time::UNIX_EPOCH + TimeDelta::milliseconds(began_ms),
+            requested_at: Time::UNIX_EPOCH + TimeDelta::milliseconds(began_ms),
             took: Duration::from_secs(2),
             error: None,
             kind: None,

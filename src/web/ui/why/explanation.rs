@@ -11,7 +11,7 @@ use crate::{
     base::clock::Time,
     config::Route,
     history::{
-        account::{Account, Firing, Notified},
+        account::{Firing, MergedHistory, Notified},
         decision_log::Page,
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
@@ -45,7 +45,7 @@ pub struct Explanation<'s> {
     pub shown: Option<&'s ShownAlert>,
     /// The alert's groups, each with the status of its integrations.
     pub groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
-    pub account: &'s Account,
+    pub account: &'s MergedHistory,
     /// The newest decisions of all nodes.
     pub found: &'s Page,
 }

@@ -16,7 +16,7 @@ use crate::{
     base::clock::{Time, delta},
     config::{Config, Route},
     history::{
-        account::{Account, Firing, Gap, Notified, Past},
+        account::{AlertTimeline, Firing, Gap, MergedHistory, Notified},
         decision_log::Slot,
     },
     web::ui::{
@@ -66,8 +66,8 @@ impl Addressee {
 }
 
 /// Adds the current firing of `alert` to `history`, or updates its end, since no flush may have recorded that yet.
-pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
-    let past = account.alerts.entry(alert.fingerprint()).or_insert_with(|| Past {
+pub fn add_present(account: &mut MergedHistory, alert: &Alert, is_over: bool) {
+    let past = account.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
         labels: alert.labels.clone(),
         firings: Vec::new(),
         mutes: Vec::new(),
@@ -77,18 +77,18 @@ pub fn add_present(account: &mut Account, alert: &Alert, is_over: bool) {
     let start = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
     let end = if is_over { alert.ends_at } else { None };
     match past.firings.last_mut() {
-        Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.seen) => {
+        Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.last_seen) => {
             last.end = end
         }
-        _ => past.firings.push(Firing { start, end, seen: start, is_exact: true }),
+        _ => past.firings.push(Firing { start, end, last_seen: start, is_exact: true }),
     }
 }
 
 /// The recorded history of one alert, with what is needed to explain it.
 pub struct Record<'a> {
     pub cx: &'a Context<'a>,
-    pub account: &'a Account,
-    pub past: &'a Past,
+    pub account: &'a MergedHistory,
+    pub past: &'a AlertTimeline,
     pub checks: &'a Checks,
     /// The routes that the alert matches under the current configuration.
     pub routes: &'a [Arc<Route>],

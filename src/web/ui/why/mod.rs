@@ -51,8 +51,8 @@ use crate::{
     config::Route,
     go::text::{format_api_time, parse_time},
     history::{
-        account::Account,
-        decision_log::{Cursor, Query, Reader, Turn},
+        account::MergedHistory,
+        decision_log::{Cursor, HistoryPermit, Query, Reader},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -120,7 +120,7 @@ pub async fn page(
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
     let log_query = decisions_query(cx, fingerprint, alert.as_ref());
     let whole = Query { cursor: None, ..log_query.clone() };
-    let turn = decisions.room().turn().await;
+    let turn = decisions.limiter().history_permit().await;
     let (found, (mut account, checks)) =
         tokio::join!(decisions.everywhere(&log_query), read_past(decisions, turn, &whole, time.now));
 
@@ -156,7 +156,7 @@ pub async fn page(
 
     let vanished = past.firings.last().filter(|last| last.end.is_none() && alert.is_none());
     let dropped = dropped::texts(alerts, time, |name, at| {
-        labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.seen <= at)
+        labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.last_seen <= at)
     });
 
     let explanation = Explanation {
@@ -204,7 +204,7 @@ fn decisions_query(cx: &Context<'_>, fingerprint: Fingerprint, alert: Option<&Al
 
 /// Renders the 404 page for an alert without a trace. It names the possible causes: limits that have dropped alerts,
 /// and gaps in the logs.
-fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &Account) -> Answer {
+fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &MergedHistory) -> Answer {
     let time = &cx.request.time;
     let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
     let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, account)];
@@ -214,9 +214,9 @@ fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &Account) -> Answer
 
 /// Reads the merged history and the [`Checks`] of one alert in a single pass through the logs. `query` must name that
 /// alert's fingerprint.
-async fn read_past(decisions: &Reader, turn: Turn, query: &Query, now: Time) -> (Account, Checks) {
+async fn read_past(decisions: &Reader, turn: HistoryPermit, query: &Query, now: Time) -> (MergedHistory, Checks) {
     let mut checks = Checks::default();
-    let account = Account::read_with(decisions, turn, query, now, |decision| {
+    let account = MergedHistory::read_with(decisions, turn, query, now, |decision| {
         if let Some(alert) = decision.alerts.iter().find(|alert| Some(alert.fingerprint) == query.fingerprint) {
             checks.add(decision, alert);
         }

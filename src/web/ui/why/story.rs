@@ -13,7 +13,7 @@ use crate::{
     base::clock::Time,
     config::Config,
     history::{
-        account::{Account, Event, FLAPPING_FROM, Failure, Firing, Notified, Past, Target, What},
+        account::{AlertTimeline, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
         decision_log::{RECENT, Status, Why},
     },
     state::silence::Act,
@@ -41,7 +41,7 @@ pub struct Picture {
 /// is one. With a `receiver`, the events of other receivers are left out.
 pub fn lines(
     cx: &Context<'_>,
-    account: &Account,
+    account: &MergedHistory,
     alert: Fingerprint,
     fates: &[Fate],
     receiver: Option<&str>,
@@ -106,7 +106,8 @@ pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'
 fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
     match (&a.what, &b.what) {
         (What::Notified(a, status, None), What::Notified(b, other, None)) => {
-            (&a.target.receiver, status, &a.fault, &a.node) == (&b.target.receiver, other, &b.fault, &b.node)
+            (&a.target.receiver, status, &a.degradation, &a.node)
+                == (&b.target.receiver, other, &b.degradation, &b.node)
                 && a.cut == b.cut
                 && a.is_shortened == b.is_shortened
                 && a.target.integration != b.target.integration
@@ -131,7 +132,7 @@ fn attempts(failure: &Failure) -> Html {
 fn line(
     cx: &Context<'_>,
     alert: Fingerprint,
-    past: &Past,
+    past: &AlertTimeline,
     same: &[&Event<'_>],
     fates: &[Fate],
     is_cluster: bool,
@@ -199,7 +200,7 @@ fn line(
                 (Icon("warn", "f warn"), decision_text::cut_from(cx, &to))
             } else {
                 let how = if status == Status::Resolved { " as resolved" } else { "" };
-                let icon = Icon("in", if notified.fault.is_some() { "warn" } else { "info" });
+                let icon = Icon("in", if notified.degradation.is_some() { "warn" } else { "info" });
                 let to = bdi(&notified.target.receiver);
                 (icon, html!("<b>{} to {}</b>{} ({})", decision_text::delivered(cx), to, how, listing(integrations)))
             }
@@ -223,7 +224,7 @@ fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Fail
     if notified.is_shortened {
         remarks.push(html!("shortened text"));
     }
-    if let Some(fault) = &notified.fault {
+    if let Some(fault) = &notified.degradation {
         remarks.push(html!("not sent as configured: {}", Shown(&cut(fault, 200))));
     }
     remarks
@@ -261,12 +262,14 @@ impl Picture {
     pub const WIDTH: i64 = 960;
 
     /// Builds the timeline of `alert`. `firing_since` is its start if it fires now.
-    pub fn of(cx: &Context<'_>, account: &Account, alert: Fingerprint, firing_since: Option<Time>) -> Self {
+    pub fn of(cx: &Context<'_>, account: &MergedHistory, alert: Fingerprint, firing_since: Option<Time>) -> Self {
         let time = &cx.request.time;
         let now = time.now;
         let past = account.alerts.get(&alert);
-        let firings =
-            past.iter().flat_map(|past| &past.firings).map(|firing| (firing.start, firing.end.unwrap_or(firing.seen)));
+        let firings = past
+            .iter()
+            .flat_map(|past| &past.firings)
+            .map(|firing| (firing.start, firing.end.unwrap_or(firing.last_seen)));
         let is_over = |(_, end): &(Time, Time)| {
             now - *end < RECENT && firing_since.is_none_or(|since| end.timestamp() <= since.timestamp())
         };

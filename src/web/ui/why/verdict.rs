@@ -76,7 +76,7 @@ impl Explanation<'_> {
         let was_not = self.cx.or_shadow("was not", "would not have been");
 
         let texts = last.values().filter_map(|sent| {
-            let fault = cut(sent.fault.as_deref()?, 200);
+            let fault = cut(sent.degradation.as_deref()?, 200);
             Some(html!(
                 "The message to {} {} sent as configured: {}.",
                 story::target(self.cx, &sent.target),

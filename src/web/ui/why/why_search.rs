@@ -18,7 +18,7 @@ use crate::{
     base::clock::Time,
     config::Config,
     history::{
-        account::Account,
+        account::MergedHistory,
         decision_log::{Muted, Outcome, Status},
     },
     state::alert_store::Alerts,
@@ -173,7 +173,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     render(StatusCode::OK, &page)
 }
 
-fn findings<'a>(config: &Config, account: &'a Account) -> Vec<Finding<'a>> {
+fn findings<'a>(config: &Config, account: &'a MergedHistory) -> Vec<Finding<'a>> {
     let mut all = Vec::with_capacity(account.alerts.values().map(|past| past.receivers.len()).sum());
     for (&fingerprint, past) in &account.alerts {
         for (receiver, checked) in &past.receivers {
@@ -242,7 +242,7 @@ fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Opti
     OUTCOMES.into_iter().filter(|(outcome, _)| only.is_none_or(|only| only == *outcome)).filter_map(total).collect()
 }
 
-fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: &Account) -> Row {
+fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: &MergedHistory) -> Row {
     let notified = finding.notified.map(|(at, status)| (at, "ok", "good", decision_text::notified(cx, status)));
     let muted = finding.muted.map(|(at, by)| match by {
         Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
