@@ -185,9 +185,9 @@ pub(super) fn status(
             settled: coordinator.is_settled(),
             peers: peers.collect(),
             members: members.collect(),
-            absent: view.memberless.clone(),
+            memberless: view.memberless.clone(),
             held_ends: None,
-            foreign: coordinator.mismatched_peers(),
+            mismatched_peers: coordinator.mismatched_peers(),
             setup: setup(&options, &view, &coordinator),
         }
     })
@@ -201,12 +201,12 @@ fn setup(options: &ClusterOptions, view: &View, coordinator: &Coordinator) -> Cl
     });
     ClusterSetup {
         label: options.label.clone(),
-        is_sealed: view.is_sealed,
+        has_secret: view.is_sealed,
         has_tls: options.tls_config.is_some(),
         peers: options.peers.len(),
         names: names.collect(),
         settle_timeout: options.settle_timeout,
-        strangers: coordinator.rejected_traffic(),
+        rejected_traffic: coordinator.rejected_traffic(),
     }
 }
 

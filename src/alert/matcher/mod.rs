@@ -14,7 +14,7 @@ pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_
 pub use slip::MatcherTypo;
 
 use super::Labels;
-pub use crate::go::re2::Allowance;
+pub use crate::go::re2::PatternBudget;
 use crate::go::{
     re2::{self, RegexError},
     text::push_quoted,
@@ -123,13 +123,13 @@ impl Matcher {
         let name = name.into();
         let value = value.into();
 
-        let pattern = if op.is_regex() { Some(re2::Anchored::without_allowance(&value)?) } else { None };
+        let pattern = if op.is_regex() { Some(re2::Anchored::without_budget(&value)?) } else { None };
         Ok(Matcher { op, name, value, pattern })
     }
 
     /// Creates a matcher, and charges its regular expression to `budget`. Unlike [`Matcher::new`] followed by
     /// [`Matcher::count`], it rejects an expression that is too long without parsing it.
-    pub fn within(budget: &mut Allowance, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
+    pub fn within(budget: &mut PatternBudget, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
         if op.is_regex() {
             budget.take_text(value)?;
         }
@@ -143,7 +143,7 @@ impl Matcher {
 
     /// Charges the matcher's regular expression to `budget`, the size limit of a silence or filter. Fails if that is
     /// exceeded.
-    pub fn count(&self, budget: &mut Allowance) -> Result<(), MatcherError> {
+    pub fn count(&self, budget: &mut PatternBudget) -> Result<(), MatcherError> {
         if let Some(pattern) = &self.pattern {
             budget.take_text(&self.value)?;
             budget.take_program(pattern)?;

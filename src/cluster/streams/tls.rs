@@ -16,7 +16,7 @@ use crate::{
     base::files,
     cluster::network::Stream,
     net::{
-        tls::{self, Identity, Refusals, Roots, ServerName, Trust, Versions, alpn},
+        tls::{self, Identity, RefusalLog, Roots, ServerName, Trust, Versions, alpn},
         web_file::{ServerSection, ServerTls},
     },
 };
@@ -32,7 +32,7 @@ struct Setup {
     directory: PathBuf,
     /// The name to check a peer's certificate against. With `None`, the dialed IP address is used.
     server_name: Option<ServerName>,
-    refusals: Refusals,
+    refusals: RefusalLog,
 }
 
 /// An error in the TLS configuration file, or in a file that it refers to.
@@ -103,7 +103,7 @@ impl ClusterTls {
             server_name: server_name.transpose().map_err(of_client)?,
             client,
             directory: path.parent().map(Path::to_path_buf).unwrap_or_default(),
-            refusals: Refusals::default(),
+            refusals: RefusalLog::default(),
         }));
 
         tls.0.server()?;

@@ -14,12 +14,12 @@ const STATES_MIN: u64 = 50;
 
 /// Sums up the sizes of the regular expressions in one silence or filter, and fails when they exceed the limits.
 #[derive(Debug, Default)]
-pub struct Allowance {
+pub struct PatternBudget {
     bytes: usize,
     states: u64,
 }
 
-impl Allowance {
+impl PatternBudget {
     /// Charges the length of `pattern` to the budget, which can be done before it is parsed. Fails if the total is too
     /// large.
     pub fn take_text(&mut self, pattern: &str) -> Result<(), RegexError> {

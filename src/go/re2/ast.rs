@@ -92,20 +92,20 @@ pub(super) enum ClassItem {
 }
 
 impl Class {
-    fn steps(&self) -> u64 {
-        1 + self.items.iter().map(ClassItem::steps).sum::<u64>()
+    fn instructions(&self) -> u64 {
+        1 + self.items.iter().map(ClassItem::instructions).sum::<u64>()
     }
 
     fn states(&self) -> u64 {
         let is_property = |item: &ClassItem| matches!(item, ClassItem::Property { .. });
         let of_properties = if self.items.iter().any(is_property) { PROPERTY_STATES } else { 0 };
-        let of_others: u64 = self.items.iter().filter(|item| !is_property(item)).map(ClassItem::steps).sum();
+        let of_others: u64 = self.items.iter().filter(|item| !is_property(item)).map(ClassItem::instructions).sum();
         1 + of_properties + of_others
     }
 }
 
 impl ClassItem {
-    fn steps(&self) -> u64 {
+    fn instructions(&self) -> u64 {
         match self {
             ClassItem::Range(..) | ClassItem::Nothing { .. } => 1,
             ClassItem::Ascii { ranges, .. } => ranges.len() as u64,
@@ -148,8 +148,8 @@ pub(super) fn print_for_ascii(node: &Node) -> String {
 
 impl Node {
     /// The approximate size of the compiled program, in instructions.
-    pub(super) fn steps(&self) -> u64 {
-        self.size(Class::steps)
+    pub(super) fn instructions(&self) -> u64 {
+        self.size(Class::instructions)
     }
 
     fn size(&self, of_class: fn(&Class) -> u64) -> u64 {

@@ -14,7 +14,7 @@ const BYTES_MAX: usize = 1024;
 #[must_use]
 pub fn examples(pattern: &str) -> Vec<String> {
     let Ok(node) = parse::parse(pattern) else { return Vec::new() };
-    let Ok(test) = Anchored::without_allowance(pattern) else { return Vec::new() };
+    let Ok(test) = Anchored::without_budget(pattern) else { return Vec::new() };
 
     let mut found: Vec<String> = Vec::new();
     for text in [1, 0].into_iter().flat_map(|more| texts(&node, more)) {

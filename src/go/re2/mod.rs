@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 
-pub use self::{allowance::Allowance, distinct::distinguishing, example::examples};
+pub use self::{allowance::PatternBudget, distinct::distinguishing, example::examples};
 use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 
@@ -65,13 +65,17 @@ impl RegexError {
 /// Compiles `pattern` for an unanchored search with capture groups, as the template functions need it.
 pub fn compile(pattern: &str) -> Result<Regex, RegexError> {
     let node = parse::parse(pattern)?;
-    RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
-    RegexError::check_size(node.steps().saturating_mul(node.captures()), PLACES_MAX, "positions of groups")?;
+    RegexError::check_size(node.instructions(), INSTRUCTIONS_MAX, "instructions")?;
+    RegexError::check_size(
+        node.instructions().saturating_mul(node.captures()),
+        CAPTURE_SLOTS_MAX,
+        "positions of groups",
+    )?;
 
     let mut builder = RegexBuilder::new(&ast::print(&node));
     builder.nest_limit(NEST_MAX).size_limit(PROGRAM_BYTES_MAX).dfa_size_limit(CACHE_BYTES_MAX);
 
-    blocking::run_metered(node.steps() * COMPILE_COST, || builder.build())
+    blocking::run_metered(node.instructions() * COMPILE_COST, || builder.build())
         .map_err(|_| RegexError::new(TOO_LARGE, pattern))
 }
 
@@ -86,7 +90,7 @@ const UNCLOSED_GROUP: &str = "missing closing )";
 const UNCLOSED_CLASS: &str = "missing closing ]";
 /// The limit for a pattern's instructions times its capture groups. Matching may store a position for each such pair,
 /// which takes 64 MB at the limit.
-const PLACES_MAX: u64 = 4 << 20;
+const CAPTURE_SLOTS_MAX: u64 = 4 << 20;
 
 /// The nesting limit for the `regex` crate. It exceeds the parser's own limit, to leave room for the groups that the
 /// translation adds.
@@ -97,7 +101,7 @@ const PROGRAM_BYTES_MAX: usize = 128 << 20;
 const CACHE_BYTES_MAX: usize = 256 << 10;
 
 /// The maximum number of instructions in a program. Larger programs take seconds to compile.
-const STEPS_MAX: u64 = 2_000_000;
+const INSTRUCTIONS_MAX: u64 = 2_000_000;
 /// The cost of compiling one instruction, as a multiple of the cost of running it once.
 const COMPILE_COST: u64 = 30;
 
@@ -106,10 +110,10 @@ const COMPILE_COST: u64 = 30;
 /// Simple patterns are never compiled. Others are compiled when a match first needs it, and equal patterns share the
 /// result.
 #[derive(Clone, Debug)]
-pub struct Anchored(Test);
+pub struct Anchored(Repr);
 
 #[derive(Clone, Debug)]
-enum Test {
+enum Repr {
     Shape(Arc<Shape>),
     Program(Arc<Program>),
 }
@@ -117,50 +121,50 @@ enum Test {
 impl Anchored {
     /// Parses `pattern` and checks its size against a [`PatternBudget`] of its own.
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
-        let mut allowance = Allowance::default();
-        allowance.take_text(pattern)?;
+        let mut budget = PatternBudget::default();
+        budget.take_text(pattern)?;
 
-        let anchored = Self::without_allowance(pattern)?;
-        allowance.take_program(&anchored)?;
+        let anchored = Self::without_budget(pattern)?;
+        budget.take_program(&anchored)?;
         Ok(anchored)
     }
 
     /// Parses `pattern` without a [`PatternBudget`]. Use it for a pattern that is configured or stored, or that the
     /// caller charges to a budget itself.
-    pub fn without_allowance(pattern: &str) -> Result<Self, RegexError> {
+    pub fn without_budget(pattern: &str) -> Result<Self, RegexError> {
         let source = format!("^(?:{pattern})$");
         let node = parse::parse(&source)?;
         if let Some(shape) = shape::of(&node) {
-            return Ok(Anchored(Test::Shape(Arc::new(shape))));
+            return Ok(Anchored(Repr::Shape(Arc::new(shape))));
         }
 
-        Ok(Anchored(Test::Program(Program::shared(&source, &node)?)))
+        Ok(Anchored(Repr::Program(Program::shared(&source, &node)?)))
     }
 
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
         match &self.0 {
-            Test::Shape(shape) => shape.is_match(text),
-            Test::Program(program) => program.is_match(text),
+            Repr::Shape(shape) => shape.is_match(text),
+            Repr::Program(program) => program.is_match(text),
         }
     }
 
     /// Frees the compiled program, which equal patterns share. The next match compiles it again.
     pub fn release(&self) {
-        if let Test::Program(program) = &self.0 {
+        if let Repr::Program(program) = &self.0 {
             program.release();
         }
     }
 
     #[must_use]
     pub fn is_compiled(&self) -> bool {
-        matches!(&self.0, Test::Program(program) if program.is_compiled())
+        matches!(&self.0, Repr::Program(program) if program.is_compiled())
     }
 
     fn states(&self) -> u64 {
         match &self.0 {
-            Test::Shape(shape) => shape.states(),
-            Test::Program(program) => program.states(),
+            Repr::Shape(shape) => shape.states(),
+            Repr::Program(program) => program.states(),
         }
     }
 
@@ -169,8 +173,8 @@ impl Anchored {
     #[must_use]
     pub fn literals(&self) -> Option<&[Box<str>]> {
         match &self.0 {
-            Test::Shape(shape) => shape.literals(),
-            Test::Program(..) => None,
+            Repr::Shape(shape) => shape.literals(),
+            Repr::Program(..) => None,
         }
     }
 
@@ -178,8 +182,8 @@ impl Anchored {
     #[must_use]
     pub fn start(&self) -> &str {
         match &self.0 {
-            Test::Shape(shape) => shape.start(),
-            Test::Program(program) => program.start(),
+            Repr::Shape(shape) => shape.start(),
+            Repr::Program(program) => program.start(),
         }
     }
 }

@@ -40,13 +40,13 @@ struct Frame {
 struct Piece {
     node: Node,
     /// The greatest product of nested repetition counts within the node.
-    weight: u32,
+    repeat_product: u32,
     depth: usize,
 }
 
 impl Piece {
     fn leaf(node: Node) -> Self {
-        Piece { node, weight: 1, depth: 1 }
+        Piece { node, repeat_product: 1, depth: 1 }
     }
 }
 
@@ -76,7 +76,7 @@ fn gather(mut pieces: Vec<Piece>, join: fn(Vec<Node>) -> Node) -> Piece {
     }
 
     Piece {
-        weight: pieces.iter().map(|piece| piece.weight).max().unwrap_or(1),
+        repeat_product: pieces.iter().map(|piece| piece.repeat_product).max().unwrap_or(1),
         depth: pieces.iter().map(|piece| piece.depth).max().unwrap_or(0) + 1,
         node: join(pieces.into_iter().map(|piece| piece.node).collect()),
     }
@@ -289,7 +289,7 @@ impl<'a> Parser<'a> {
         self.skip(1);
         if let Some((Some(kind), piece)) = self.open.pop().map(Frame::finish) {
             let node = Node::Group { kind, node: Box::new(piece.node) };
-            self.add(Piece { node, weight: piece.weight, depth: piece.depth + 1 })?;
+            self.add(Piece { node, repeat_product: piece.repeat_product, depth: piece.depth + 1 })?;
         }
         Ok(())
     }
@@ -347,19 +347,19 @@ impl<'a> Parser<'a> {
 
         // Flags cannot be repeated, so the operator applies to the construct before them.
         let current = &mut self.frame().current;
-        let Some(place) = current.iter().rposition(|piece| !matches!(piece.node, Node::Flags(_))) else {
+        let Some(index) = current.iter().rposition(|piece| !matches!(piece.node, Node::Flags(_))) else {
             return Err(RegexError::new("missing argument to repetition operator", operator));
         };
-        let piece = current.remove(place);
+        let piece = current.remove(index);
 
         let counted = before.starts_with('{');
-        let weight = match max.unwrap_or(min) {
+        let repeat_product = match max.unwrap_or(min) {
             0 => 1,
-            times if counted => piece.weight.saturating_mul(times),
-            _ => piece.weight,
+            times if counted => piece.repeat_product.saturating_mul(times),
+            _ => piece.repeat_product,
         };
         let multiplies = counted && (min > 1 || max > Some(1));
-        if multiplies && weight > REPEAT_MAX {
+        if multiplies && repeat_product > REPEAT_MAX {
             return Err(RegexError::new("invalid repeat count", operator));
         }
 
@@ -369,7 +369,7 @@ impl<'a> Parser<'a> {
         }
 
         let node = Node::Repeat { node: Box::new(piece.node), min, max, lazy };
-        self.frame().current.insert(place, Piece { node, weight, depth });
+        self.frame().current.insert(index, Piece { node, repeat_product, depth });
         Ok(())
     }
 }

@@ -19,11 +19,11 @@ use regex_automata::{
 };
 
 use super::{
-    COMPILE_COST, NEST_MAX, RegexError, STEPS_MAX,
+    COMPILE_COST, INSTRUCTIONS_MAX, NEST_MAX, RegexError,
     ast::{self, Node},
     parse, shape,
     shared::Shared,
-    sieve::Sieve,
+    sieve::TrigramFilter,
 };
 use crate::base::blocking;
 
@@ -63,7 +63,7 @@ pub(super) struct Program {
     source: Arc<str>,
     /// The literal prefix of all matching texts. See [`shape::leading_text`].
     start: Box<str>,
-    sieve: Sieve,
+    filter: TrigramFilter,
     /// The estimated number of NFA states, including those for case folding. See [`Node::states`].
     states: u64,
     engines: Mutex<Option<Arc<Engines>>>,
@@ -93,14 +93,14 @@ impl Program {
 
     fn new(source: Arc<str>, node: &Node) -> Result<Self, RegexError> {
         let states = node.states();
-        RegexError::check_size(node.steps(), STEPS_MAX, "instructions")?;
+        RegexError::check_size(node.instructions(), INSTRUCTIONS_MAX, "instructions")?;
         RegexError::check_size(states, STATES_MAX, "states")?;
 
         // Case folding is added only after the checks, because its estimate is too coarse to reject a stored pattern
         // by.
         let states = states + node.states_of_folding();
         let start = shape::leading_text(node).into();
-        Ok(Program { source, start, sieve: Sieve::of(node), states, engines: Mutex::new(None) })
+        Ok(Program { source, start, filter: TrigramFilter::of(node), states, engines: Mutex::new(None) })
     }
 
     pub fn is_match(&self, text: &str) -> bool {
@@ -108,7 +108,7 @@ impl Program {
             return false;
         }
 
-        if !blocking::run_metered(self.sieve.steps(), || self.sieve.may_match(text)) {
+        if !blocking::run_metered(self.filter.cost(), || self.filter.may_match(text)) {
             return false;
         }
 

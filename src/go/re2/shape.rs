@@ -24,7 +24,7 @@ pub(super) enum Shape {
 #[derive(Debug, PartialEq)]
 pub(super) struct Gap {
     /// Whether the wildcard is `.+`, which needs at least one character, rather than `.*`.
-    some: bool,
+    needs_one: bool,
     text: Box<str>,
 }
 
@@ -64,7 +64,7 @@ impl Shape {
 /// for the later gaps, so no backtracking is needed.
 fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
     for (i, gap) in gaps.iter().enumerate() {
-        if gap.some {
+        if gap.needs_one {
             let mut chars = rest.chars();
             if chars.next().is_none() {
                 return false;
@@ -229,11 +229,11 @@ fn gaps(node: &Node) -> Option<Shape> {
             Node::Literal(c) => gaps.last_mut().map_or(&mut start, |(_, text)| text).push(*c),
             Node::Repeat { node, min: min @ (0 | 1), max: None, .. } if **node == Node::Dot => match gaps.last_mut() {
                 // Adjacent wildcards merge into one gap, which can require at most one character.
-                Some((some, text)) if text.is_empty() => {
-                    if *some && *min == 1 {
+                Some((needs_one, text)) if text.is_empty() => {
+                    if *needs_one && *min == 1 {
                         return None;
                     }
-                    *some = *some || *min == 1;
+                    *needs_one = *needs_one || *min == 1;
                 }
                 _ => gaps.push((*min == 1, String::new())),
             },
@@ -241,6 +241,6 @@ fn gaps(node: &Node) -> Option<Shape> {
         }
     }
 
-    let gaps = gaps.into_iter().map(|(some, text)| Gap { some, text: text.into() }).collect();
+    let gaps = gaps.into_iter().map(|(needs_one, text)| Gap { needs_one, text: text.into() }).collect();
     Some(Shape::Gaps { start: start.into(), gaps })
 }

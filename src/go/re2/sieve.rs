@@ -10,15 +10,15 @@ const TEXT_BYTES_MAX: usize = 256;
 
 /// A prefilter for one pattern. It holds the trigrams that each alternative of the pattern requires.
 #[derive(Debug)]
-pub(super) struct Sieve(Box<[Triples]>);
+pub(super) struct TrigramFilter(Box<[Trigrams]>);
 
-impl Sieve {
+impl TrigramFilter {
     pub fn of(node: &Node) -> Self {
-        Sieve(alternatives(node).into())
+        TrigramFilter(alternatives(node).into())
     }
 
     /// Returns the cost of filtering one text, which is the number of alternatives.
-    pub fn steps(&self) -> u64 {
+    pub fn cost(&self) -> u64 {
         self.0.len() as u64
     }
 
@@ -27,35 +27,35 @@ impl Sieve {
             return true;
         }
 
-        let present = Triples::of(text.chars().map(folded));
+        let present = Trigrams::of(text.chars().map(folded));
         self.0.iter().any(|required| present.with(*required) == present)
     }
 }
 
 /// A set of trigrams, stored as one bit for each of 256 hash values.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Triples([u64; 4]);
+struct Trigrams([u64; 4]);
 
-impl Triples {
-    const NONE: Self = Triples([0; 4]);
+impl Trigrams {
+    const NONE: Self = Trigrams([0; 4]);
 
     /// Returns the trigrams in `characters`. A `None` breaks the sequence, so no trigram spans it.
     fn of(characters: impl Iterator<Item = Option<u8>>) -> Self {
-        let mut triples = Self::NONE;
+        let mut trigrams = Self::NONE;
         let mut last = [None; 3];
         for character in characters {
             last = [last[1], last[2], character];
             if let [Some(a), Some(b), Some(c)] = last {
                 // Fibonacci hashing: the top byte of the product depends on all three characters.
                 let [hash, ..] = u32::from_be_bytes([0, a, b, c]).wrapping_mul(0x9e37_79b1).to_be_bytes();
-                triples.0[usize::from(hash / 64)] |= 1 << (hash % 64);
+                trigrams.0[usize::from(hash / 64)] |= 1 << (hash % 64);
             }
         }
-        triples
+        trigrams
     }
 
     fn with(self, other: Self) -> Self {
-        Triples(std::array::from_fn(|word| self.0[word] | other.0[word]))
+        Trigrams(std::array::from_fn(|word| self.0[word] | other.0[word]))
     }
 }
 
@@ -71,25 +71,25 @@ fn folded(c: char) -> Option<u8> {
 
 /// Returns a set of trigrams for each alternative of `node`. A text that matches contains all trigrams of at least one
 /// set.
-fn alternatives(node: &Node) -> Vec<Triples> {
+fn alternatives(node: &Node) -> Vec<Trigrams> {
     match node {
         Node::Group { node, .. } | Node::Repeat { node, min: 1.., .. } => alternatives(node),
         Node::Concat(nodes) => alternatives_of_sequence(nodes),
         Node::Alternate(nodes) => {
             let all: Vec<_> = nodes.iter().flat_map(alternatives).collect();
-            if all.contains(&Triples::NONE) { vec![Triples::NONE] } else { all }
+            if all.contains(&Trigrams::NONE) { vec![Trigrams::NONE] } else { all }
         }
-        _ => vec![Triples::NONE],
+        _ => vec![Trigrams::NONE],
     }
 }
 
 /// Like [`alternatives`], for the concatenation of `nodes`. If several of them have alternatives, only the longest list
 /// is used, because their combinations would be too many.
-fn alternatives_of_sequence(nodes: &[Node]) -> Vec<Triples> {
+fn alternatives_of_sequence(nodes: &[Node]) -> Vec<Trigrams> {
     let literals = nodes.iter().map(|node| if let Node::Literal(c) = node { folded(*c) } else { None });
-    let mut common = Triples::of(literals);
+    let mut common = Trigrams::of(literals);
 
-    let mut longest = vec![Triples::NONE];
+    let mut longest = vec![Trigrams::NONE];
     for list in nodes.iter().filter(|node| !matches!(node, Node::Literal(_))).map(alternatives) {
         if let [only] = list[..] {
             common = common.with(only);

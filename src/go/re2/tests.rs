@@ -336,8 +336,8 @@ fn equal_patterns_share_one_program() {
     let a = Anchored::new("shared-[0-9]+").unwrap();
     let b = Anchored::new("shared-[0-9]+").unwrap();
 
-    let Test::Program(a) = a.0 else { panic!("the first needs a program") };
-    let Test::Program(b) = b.0 else { panic!("the second needs a program") };
+    let Repr::Program(a) = a.0 else { panic!("the first needs a program") };
+    let Repr::Program(b) = b.0 else { panic!("the second needs a program") };
     assert!(Arc::ptr_eq(&a, &b));
 }
 
@@ -402,13 +402,13 @@ fn a_pattern_that_would_take_many_seconds_to_build_is_refused_at_once() {
 }
 
 fn is_runnable(pattern: &Anchored) -> bool {
-    matches!(pattern.0, Test::Shape(_)) || backtracker(pattern).is_some()
+    matches!(pattern.0, Repr::Shape(_)) || backtracker(pattern).is_some()
 }
 
 fn backtracker(pattern: &Anchored) -> Option<BoundedBacktracker> {
     match &pattern.0 {
-        Test::Program(program) => program.backtracker(),
-        Test::Shape(_) => None,
+        Repr::Program(program) => program.backtracker(),
+        Repr::Shape(_) => None,
     }
 }
 
@@ -488,7 +488,7 @@ fn a_list_is_not_compiled_for_other_hosts() {
 }
 
 #[test]
-fn the_sieve_knows_every_character_that_folds_into_ascii() {
+fn the_trigram_filter_knows_every_character_that_folds_into_ascii() {
     let others: String = ('\u{80}'..=char::MAX).collect();
     let ascii = compile(r"(?i)[\x00-\x7f]").unwrap();
     let found: String = ascii.find_iter(&others).map(|found| found.as_str()).collect();
@@ -629,14 +629,14 @@ proptest! {
     }
 
     #[test]
-    fn the_sieve_passes_all_that_the_crate_matches(
+    fn the_trigram_filter_passes_every_text_that_the_crate_matches(
         pattern in pattern_of(r"a k ak aka kak kka AKK aak? akk* ka+k aÉk a\x{212a}a . .* [ak] \B (?i) ()"),
     ) {
-        let sieve = sieve::Sieve::of(&parse::parse(&anchored(&pattern)).unwrap());
+        let filter = sieve::TrigramFilter::of(&parse::parse(&anchored(&pattern)).unwrap());
         let program = matcher_program(&pattern).unwrap();
 
         for text in [all_texts("ak", 8), all_texts("aAkKéÉ\u{212a}", 3)].concat() {
-            prop_assert!(!program.is_match(&text) || sieve.may_match(&text), "{:?}", text);
+            prop_assert!(!program.is_match(&text) || filter.may_match(&text), "{:?}", text);
         }
     }
 

@@ -205,13 +205,13 @@ pub fn parse_prometheus_duration(text: &str) -> Result<Duration, DurationError> 
         if !PROMETHEUS_UNITS.iter().any(|(name, ..)| *name == unit) {
             return Err(DurationError::UnknownUnit { unit: unit.to_owned(), text: text.to_owned() });
         }
-        let place = units_left.iter().position(|(name, ..)| *name == unit).ok_or_else(invalid)?;
+        let index = units_left.iter().position(|(name, ..)| *name == unit).ok_or_else(invalid)?;
 
         let value: u64 = digits.parse().map_err(|_| DurationError::OutOfRange)?;
-        let ms = value.checked_mul(units_left[place].1).ok_or(DurationError::OutOfRange)?;
+        let ms = value.checked_mul(units_left[index].1).ok_or(DurationError::OutOfRange)?;
         total_ms = total_ms.checked_add(ms).ok_or(DurationError::OutOfRange)?;
 
-        units_left = &units_left[place + 1..];
+        units_left = &units_left[index + 1..];
         rest = next;
     }
 

@@ -111,8 +111,8 @@ impl Input<'_> {
         self.0 = rest;
 
         let mut nanos = 0;
-        for place in 0..9 {
-            nanos = nanos * 10 + digits.get(place).map_or(0, |digit| u32::from(digit - b'0'));
+        for index in 0..9 {
+            nanos = nanos * 10 + digits.get(index).map_or(0, |digit| u32::from(digit - b'0'));
         }
         (count > 0).then_some(nanos)
     }
@@ -208,8 +208,8 @@ fn push_seconds(out: &mut String, time: Time) {
 
 /// Appends `value` with leading zeros as `width` decimal digits. `width` must be at most ten.
 fn push_padded(out: &mut String, value: u32, width: u32) {
-    for place in (0..width).rev() {
-        let digit = value / 10u32.pow(place) % 10;
+    for exponent in (0..width).rev() {
+        let digit = value / 10u32.pow(exponent) % 10;
         out.push(char::from_digit(digit, 10).unwrap_or('0'));
     }
 }

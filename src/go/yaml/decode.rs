@@ -574,12 +574,12 @@ fn tag_name(tag: Tag) -> &'static str {
         Tag::Timestamp => "!!timestamp",
         Tag::Merge => "!!merge",
         Tag::Binary => "!!binary",
-        Tag::None | Tag::Str | Tag::Foreign => "!!str",
+        Tag::None | Tag::Str | Tag::Unknown => "!!str",
     }
 }
 
 #[allow(clippy::cast_precision_loss, reason = "a ratio")]
 fn allowed_alias_ratio(steps: u64) -> f64 {
-    let place = ((steps as f64 - STEPS_SMALL) / (STEPS_LARGE - STEPS_SMALL)).clamp(0.0, 1.0);
-    ALIAS_RATIO_SMALL - (ALIAS_RATIO_SMALL - ALIAS_RATIO_LARGE) * place
+    let fraction = ((steps as f64 - STEPS_SMALL) / (STEPS_LARGE - STEPS_SMALL)).clamp(0.0, 1.0);
+    ALIAS_RATIO_SMALL - (ALIAS_RATIO_SMALL - ALIAS_RATIO_LARGE) * fraction
 }

@@ -42,7 +42,7 @@ pub fn to_text(doc: &Doc) -> String {
         Doc::Map(entries) if !entries.is_empty() => write_map(&mut out, entries, 0, false),
         Doc::List(items) if !items.is_empty() => write_list(&mut out, items, 0, false),
         other => {
-            write_inline(&mut out, other, 0, Place::Block);
+            write_inline(&mut out, other, 0, ValueContext::Block);
             out.push('\n');
         }
     }
@@ -50,7 +50,7 @@ pub fn to_text(doc: &Doc) -> String {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum ValueContext {
     Block,
     Flow,
     Key,
@@ -63,7 +63,7 @@ fn write_map(out: &mut String, entries: &[(Doc, Doc)], indent: usize, inline: bo
         if index > 0 || !inline {
             push_indent(out, indent);
         }
-        write_inline(out, key, indent, Place::Key);
+        write_inline(out, key, indent, ValueContext::Key);
         out.push(':');
 
         match value {
@@ -78,7 +78,7 @@ fn write_map(out: &mut String, entries: &[(Doc, Doc)], indent: usize, inline: bo
             }
             other => {
                 out.push(' ');
-                write_inline(out, other, indent, Place::Block);
+                write_inline(out, other, indent, ValueContext::Block);
                 out.push('\n');
             }
         }
@@ -96,7 +96,7 @@ fn write_list(out: &mut String, items: &[Doc], indent: usize, inline: bool) {
             Doc::Map(entries) if !entries.is_empty() => write_map(out, entries, indent + 2, true),
             Doc::List(items) if !items.is_empty() => write_list(out, items, indent + 2, true),
             other => {
-                write_inline(out, other, indent, Place::Block);
+                write_inline(out, other, indent, ValueContext::Block);
                 out.push('\n');
             }
         }
@@ -107,7 +107,7 @@ fn push_indent(out: &mut String, indent: usize) {
     out.extend(std::iter::repeat_n(' ', indent));
 }
 
-fn write_inline(out: &mut String, doc: &Doc, indent: usize, place: Place) {
+fn write_inline(out: &mut String, doc: &Doc, indent: usize, context: ValueContext) {
     // Writing to a String cannot fail.
     let _ = match doc {
         Doc::Null => write!(out, "null"),
@@ -116,7 +116,7 @@ fn write_inline(out: &mut String, doc: &Doc, indent: usize, place: Place) {
         Doc::UInt(value) => write!(out, "{value}"),
         Doc::Float(value) => write!(out, "{}", float(*value)),
         Doc::Text(text) => {
-            write_text(out, text, indent, place);
+            write_text(out, text, indent, context);
             Ok(())
         }
         Doc::List(items) | Doc::FlowList(items) => {
@@ -125,7 +125,7 @@ fn write_inline(out: &mut String, doc: &Doc, indent: usize, place: Place) {
                 if index > 0 {
                     out.push_str(", ");
                 }
-                write_inline(out, item, indent, Place::Flow);
+                write_inline(out, item, indent, ValueContext::Flow);
             }
             out.push(']');
             Ok(())
@@ -154,10 +154,10 @@ fn float(value: f64) -> String {
     format!("{value}")
 }
 
-fn write_text(out: &mut String, text: &str, indent: usize, place: Place) {
-    let shape = Shape::of(text);
+fn write_text(out: &mut String, text: &str, indent: usize, context: ValueContext) {
+    let styles = AllowedStyles::of(text);
     if text.contains('\n') {
-        if place == Place::Block && shape.block {
+        if context == ValueContext::Block && styles.block {
             write_literal(out, text, indent + 2);
         } else {
             write_double_quoted(out, text);
@@ -169,10 +169,10 @@ fn write_text(out: &mut String, text: &str, indent: usize, place: Place) {
         return write_double_quoted(out, text);
     }
 
-    let plain = if place == Place::Flow { shape.flow_plain } else { shape.block_plain };
+    let plain = if context == ValueContext::Flow { styles.flow_plain } else { styles.block_plain };
     if plain {
         out.push_str(text);
-    } else if shape.single_quoted {
+    } else if styles.single_quoted {
         out.push('\'');
         out.push_str(&text.replace('\'', "''"));
         out.push('\'');
@@ -208,35 +208,35 @@ fn is_sexagesimal(text: &str) -> bool {
 }
 
 /// The YAML scalar styles in which a given text can be written.
-struct Shape {
+struct AllowedStyles {
     block_plain: bool,
     flow_plain: bool,
     single_quoted: bool,
     block: bool,
 }
 
-impl Shape {
-    const ONLY_DOUBLE_QUOTED: Shape =
-        Shape { block_plain: false, flow_plain: false, single_quoted: false, block: false };
+impl AllowedStyles {
+    const ONLY_DOUBLE_QUOTED: AllowedStyles =
+        AllowedStyles { block_plain: false, flow_plain: false, single_quoted: false, block: false };
 
-    const ANY: Shape = Shape { block_plain: true, flow_plain: true, single_quoted: true, block: true };
+    const ANY: AllowedStyles = AllowedStyles { block_plain: true, flow_plain: true, single_quoted: true, block: true };
 
     fn of(text: &str) -> Self {
         // A fast path for plain words, because most texts of a configuration are its keys.
         let is_word = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
         if is_word {
-            return Shape::ANY;
+            return AllowedStyles::ANY;
         }
 
         if text.is_empty() || text.contains(" \n") || !text.chars().all(is_printable) {
-            return Shape::ONLY_DOUBLE_QUOTED;
+            return AllowedStyles::ONLY_DOUBLE_QUOTED;
         }
 
         let indicators = Indicators::of(text);
         let has_outer_space = text.starts_with(' ') || text.ends_with(' ');
         let block_plain = !has_outer_space && !text.contains(is_break) && !indicators.in_block;
 
-        Shape {
+        AllowedStyles {
             block_plain,
             flow_plain: block_plain && !indicators.in_flow,
             single_quoted: !text.contains("\n "),

@@ -204,7 +204,7 @@ impl Decode for Doc {
 
 /// Orders the keys of a map for a dump: booleans, numbers and null come before strings.
 fn compare_keys(a: &Doc, b: &Doc) -> std::cmp::Ordering {
-    let place = |key: &Doc| match key {
+    let sort_key = |key: &Doc| match key {
         Doc::Bool(value) => (0, f64::from(*value)),
         Doc::Int(value) => (1, lossy(*value)),
         Doc::UInt(value) => (1, lossy_unsigned(*value)),
@@ -217,8 +217,8 @@ fn compare_keys(a: &Doc, b: &Doc) -> std::cmp::Ordering {
         _ => String::new(),
     };
 
-    let (a_kind, a_value) = place(a);
-    let (b_kind, b_value) = place(b);
+    let (a_kind, a_value) = sort_key(a);
+    let (b_kind, b_value) = sort_key(b);
     a_kind.cmp(&b_kind).then(a_value.total_cmp(&b_value)).then_with(|| text(a).cmp(&text(b)))
 }
 

@@ -46,7 +46,7 @@ pub fn resolve(text: &str, plain: bool, tag: Tag) -> Result<Scalar, Scalar> {
     match tag {
         Tag::None if !plain => Ok(Scalar::Text),
         Tag::None => Ok(untagged(text)),
-        Tag::Str | Tag::Foreign => Ok(Scalar::Text),
+        Tag::Str | Tag::Unknown => Ok(Scalar::Text),
         Tag::Binary => Ok(Scalar::Binary),
         Tag::Null | Tag::Bool | Tag::Int | Tag::Float | Tag::Timestamp | Tag::Merge => {
             let is = untagged(text);
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_and_tags_decide() {
+    fn quotes_and_tags_override_the_type_that_a_text_looks_like() {
         assert_eq!(resolve("true", true, Tag::None), Ok(Scalar::Bool(true)));
         assert_eq!(resolve("true", false, Tag::None), Ok(Scalar::Text));
         assert_eq!(resolve("1", false, Tag::Int), Ok(Scalar::Int(1)));

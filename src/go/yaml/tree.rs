@@ -38,7 +38,7 @@ pub enum Tag {
     Merge,
     Binary,
     /// Any other tag. The scalar is read as text.
-    Foreign,
+    Unknown,
 }
 
 #[derive(Debug)]
@@ -164,10 +164,10 @@ enum Refusal {
 
 impl Refusal {
     fn of(error: &ScanError, text: &str) -> Self {
-        let place = *error.marker();
-        let said = SyntaxError { line: line_of(place.line()), reason: error.info() };
+        let marker = *error.marker();
+        let said = SyntaxError { line: line_of(marker.line()), reason: error.info() };
 
-        match (error.kind(), place.byte_offset()) {
+        match (error.kind(), marker.byte_offset()) {
             (ErrorKind::CommentNotSeparated, Some(at)) => Refusal::GluedComment { at, error: said },
             (ErrorKind::UnknownAnchor, Some(at)) => {
                 let alias = text.get(at..).unwrap_or_default().trim_start_matches('*');
@@ -298,7 +298,7 @@ fn tag_of(tag: &granit_parser::Tag) -> Tag {
         Some("timestamp") => Tag::Timestamp,
         Some("merge") => Tag::Merge,
         Some("binary") => Tag::Binary,
-        _ => Tag::Foreign,
+        _ => Tag::Unknown,
     }
 }
 

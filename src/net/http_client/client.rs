@@ -35,7 +35,7 @@ use super::{
     pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
-    time_limits::{self, Doubling},
+    time_limits::{self, DoublingTimeout},
     tls::{CurrentTls, TlsSetup},
 };
 use crate::{
@@ -78,7 +78,7 @@ struct Inner {
     connector: Connector,
     pool: Arc<Pool>,
     drains: Arc<Semaphore>,
-    body_time: Doubling,
+    body_time: DoublingTimeout,
     follow_redirects: bool,
     dry_run: Option<DryRun>,
 }
@@ -144,7 +144,7 @@ impl Client {
             connector,
             pool: Pool::new(options.clock.clone()),
             drains: Arc::new(Semaphore::new(DRAINS_MAX)),
-            body_time: Doubling::default(),
+            body_time: DoublingTimeout::default(),
             follow_redirects: config.follow_redirects,
             dry_run: options.dry_run.clone(),
         })))
@@ -322,10 +322,10 @@ impl Inner {
 
             let sent_before = sent.swap(true, Ordering::Relaxed);
             let mut waiting = InFlight { pool: &self.pool, key: &lease.key, answered: false };
-            let mut awaited = lease.unanswered.begin();
+            let mut pending = lease.unanswered.begin();
             let outcome = lease.sender.try_send(request).await;
-            awaited.is_answered = outcome.as_ref().err().is_none_or(|error| is_ended_by_server(error.error(), hop));
-            drop(awaited);
+            pending.is_answered = outcome.as_ref().err().is_none_or(|error| is_ended_by_server(error.error(), hop));
+            drop(pending);
 
             // An HTTP/2 server may fail one stream of a healthy connection. The pool notices by itself if it has
             // closed.
@@ -551,9 +551,9 @@ async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> Bo
         };
 
         let Some(data) = frame.data_ref() else { continue };
-        let room = limit - out.len();
-        out.extend_from_slice(data.get(..room).unwrap_or(data));
-        if data.len() > room {
+        let bytes_left = limit - out.len();
+        out.extend_from_slice(data.get(..bytes_left).unwrap_or(data));
+        if data.len() > bytes_left {
             return BodyEnd::Truncated;
         }
     }

@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-const LIFE_SECONDS: i64 = 600;
+const LIFETIME_SECONDS: i64 = 600;
 
 /// Builds and signs the JWT for one token request. The error text contains nothing of the key.
 pub(super) fn assertion(
@@ -70,7 +70,7 @@ fn claims(config: &OAuth2, jwt: &OAuth2Jwt, now: Time, id: String) -> Value {
     claims.insert("jti".to_owned(), id.into());
     claims.insert("aud".to_owned(), or(&jwt.audience, &config.token_url).into());
     claims.insert("iat".to_owned(), now.timestamp().into());
-    claims.insert("exp".to_owned(), (now.timestamp() + LIFE_SECONDS).into());
+    claims.insert("exp".to_owned(), (now.timestamp() + LIFETIME_SECONDS).into());
     if !config.scopes.is_empty() {
         claims.insert("scope".to_owned(), config.scopes.join(" ").into());
     }

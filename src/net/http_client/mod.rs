@@ -52,7 +52,7 @@ pub(crate) use oauth2::TokenSource;
 pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_pem_file, read_secret, read_secret_now, read_text_file};
 pub(crate) use target::is_valid_url;
-pub(crate) use time_limits::{Doubling, Step};
+pub(crate) use time_limits::{DoublingTimeout, Step};
 pub use tls::client_config;
 pub(crate) use unanswered::set_reset_on_close;
 

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_proxy_may_do_without_the_offered_password() {
+    async fn connecting_succeeds_if_the_proxy_chooses_no_authentication() {
         let (mut near, mut far) = tokio::io::duplex(256);
         far.write_all(&[5, 0, 5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await.unwrap();
         connect(&mut near, Some(&("u".into(), "p".into())), "127.0.0.1", 80).await.unwrap();

@@ -60,7 +60,7 @@ pub(crate) type Progress = Arc<Mutex<Step>>;
 
 /// The error of a connection attempt that has timed out, with the step that it had reached.
 #[derive(Debug)]
-pub(crate) struct Late {
+pub(crate) struct ConnectTimeout {
     pub step: Step,
     pub text: String,
 }
@@ -88,7 +88,7 @@ impl ConnectLimits {
         &self,
         to: &str,
         connect: impl FnOnce(Progress) -> F,
-    ) -> Result<Result<T, E>, Late>
+    ) -> Result<Result<T, E>, ConnectTimeout>
     where
         F: Future<Output = Result<T, E>> + Send + 'static,
     {
@@ -134,7 +134,10 @@ impl ConnectLimits {
             Step::Proxy => "from the proxy".to_owned(),
             Step::Handshake => "to the TLS handshake".to_owned(),
         };
-        Err(Late { step, text: format!("not connected to {to} within {} s: no answer {silent}", limit.as_secs()) })
+        Err(ConnectTimeout {
+            step,
+            text: format!("not connected to {to} within {} s: no answer {silent}", limit.as_secs()),
+        })
     }
 
     fn limit(&self, to: &str) -> Duration {
@@ -159,9 +162,9 @@ impl ConnectLimits {
 
 /// A time limit that doubles each time that it expires, up to `DOUBLINGS_MAX` times.
 #[derive(Debug, Default)]
-pub(crate) struct Doubling(AtomicU32);
+pub(crate) struct DoublingTimeout(AtomicU32);
 
-impl Doubling {
+impl DoublingTimeout {
     pub fn limit(&self, first: Duration) -> Duration {
         first * (1 << self.0.load(Ordering::Relaxed).min(DOUBLINGS_MAX))
     }
@@ -184,7 +187,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_destination_is_reached_and_a_dead_one_is_given_up_as_soon_as_ever() {
+    async fn the_limit_grows_for_a_slow_destination_but_not_for_a_dead_one() {
         for seconds in [6, 31, 200] {
             let limits = ConnectLimits::new(Clock::system());
             let mut failures = 0;

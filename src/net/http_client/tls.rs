@@ -24,13 +24,13 @@ use crate::net::{
 };
 
 /// The maximum number of TLS configurations in the cache.
-const RECENT_MAX: usize = 64;
+const CACHED_MAX: usize = 64;
 
-static RECENT: Recent = Recent(Mutex::new(VecDeque::new()));
+static CONFIG_CACHE: ConfigCache = ConfigCache(Mutex::new(VecDeque::new()));
 
 /// The cache key of a TLS configuration: everything that it is built from.
 #[derive(PartialEq)]
-struct Recipe {
+struct CacheKey {
     digest: [u8; 32],
     skips_verification: bool,
     versions: [Option<TlsVersion>; 2],
@@ -39,9 +39,9 @@ struct Recipe {
 
 /// An LRU cache of built TLS configurations, the most recently used first.
 #[derive(Default)]
-struct Recent(Mutex<VecDeque<(Recipe, Arc<tls::Client>)>>);
+struct ConfigCache(Mutex<VecDeque<(CacheKey, Arc<tls::Client>)>>);
 
-impl Recent {
+impl ConfigCache {
     /// Returns the cached configuration for these inputs, or builds and caches it. `digest` is the digest of
     /// `material`.
     fn configure(
@@ -52,15 +52,15 @@ impl Recent {
         alpn: &'static [u8],
     ) -> Result<Arc<tls::Client>, HttpConfigError> {
         let versions = [settings.min_version, settings.max_version];
-        let recipe = Recipe { digest, skips_verification: settings.insecure_skip_verify, versions, alpn };
+        let key = CacheKey { digest, skips_verification: settings.insecure_skip_verify, versions, alpn };
 
-        let known = self.0.lock().iter().find(|(known, _)| *known == recipe).map(|(_, config)| Arc::clone(config));
+        let known = self.0.lock().iter().find(|(known, _)| *known == key).map(|(_, config)| Arc::clone(config));
         let config = known.map_or_else(|| material.configure(settings, alpn), Ok)?;
 
-        let mut recent = self.0.lock();
-        recent.retain(|(known, _)| *known != recipe);
-        recent.push_front((recipe, Arc::clone(&config)));
-        recent.truncate(RECENT_MAX);
+        let mut cache = self.0.lock();
+        cache.retain(|(known, _)| *known != key);
+        cache.push_front((key, Arc::clone(&config)));
+        cache.truncate(CACHED_MAX);
         Ok(config)
     }
 }
@@ -150,7 +150,7 @@ impl TlsSetup {
             other => other.map_or(0, |(_, now)| now.generation),
         };
 
-        let config = RECENT.configure(&material, digest, &self.settings, alpn(self.http2))?;
+        let config = CONFIG_CACHE.configure(&material, digest, &self.settings, alpn(self.http2))?;
         let now = CurrentTls { config, generation: previous + 1 };
         *self.lock() = Some((digest, now.clone()));
         Ok(now)
@@ -178,7 +178,7 @@ impl TlsSetup {
 /// A certificate, a key or the TLS versions cannot be used.
 pub fn client_config(settings: &TlsConfig) -> Result<Arc<tls::Client>, HttpConfigError> {
     let material = Material::read(settings)?;
-    RECENT.configure(&material, material.digest(), settings, tls::alpn::NONE)
+    CONFIG_CACHE.configure(&material, material.digest(), settings, tls::alpn::NONE)
 }
 
 fn shared(http2: bool) -> &'static OnceLock<CurrentTls> {
@@ -311,10 +311,10 @@ mod tests {
             ..TlsConfig::default()
         };
 
-        let recent = Recent::default();
+        let cache = ConfigCache::default();
         let configure = |settings: TlsConfig, http2| {
             let material = Material::read(&settings).unwrap();
-            recent.configure(&material, material.digest(), &settings, alpn(http2)).unwrap()
+            cache.configure(&material, material.digest(), &settings, alpn(http2)).unwrap()
         };
         let first = configure(settings(), true);
         let is_shared = |settings, http2| Arc::ptr_eq(&first, &configure(settings, http2));
@@ -326,10 +326,10 @@ mod tests {
         assert!(!is_shared(TlsConfig { cert: None, key: None, ..settings() }, true));
         assert!(is_shared(TlsConfig { server_name: "other".to_owned(), ..settings() }, true));
 
-        for _ in 0..RECENT_MAX {
+        for _ in 0..CACHED_MAX {
             std::fs::write(&file, Authority::new().pem()).unwrap();
             assert!(!is_shared(settings(), true));
         }
-        assert_eq!(recent.0.lock().len(), RECENT_MAX);
+        assert_eq!(cache.0.lock().len(), CACHED_MAX);
     }
 }

@@ -42,13 +42,13 @@ impl Unanswered {
     }
 
     /// Counts a request as unanswered until the returned guard says otherwise. Call it before the request is written.
-    pub(super) fn begin(&self) -> Awaited<'_> {
+    pub(super) fn begin(&self) -> PendingRequest<'_> {
         let mut count = self.count.lock();
         *count += 1;
         if *count == 1 {
             self.with_stream(|stream| set_reset_on_close(stream, true));
         }
-        Awaited { unanswered: self, is_answered: false }
+        PendingRequest { unanswered: self, is_answered: false }
     }
 
     pub(super) fn has_given_up(&self) -> bool {
@@ -90,12 +90,12 @@ impl Drop for Unanswered {
 
 /// A guard for one request that awaits its response. Dropping it while `is_answered` is false marks the request as
 /// abandoned.
-pub(super) struct Awaited<'a> {
+pub(super) struct PendingRequest<'a> {
     unanswered: &'a Unanswered,
     pub is_answered: bool,
 }
 
-impl Drop for Awaited<'_> {
+impl Drop for PendingRequest<'_> {
     fn drop(&mut self) {
         if self.is_answered {
             self.unanswered.note_answer();

@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn time_limits_have_eight_digits() {
+    fn a_grpc_timeout_of_more_than_eight_digits_is_sent_in_seconds() {
         assert_eq!(grpc_timeout(TIMEOUT), "10000m");
         assert_eq!(grpc_timeout(Duration::from_secs(100_000)), "100000S");
     }

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_windows_saves_is_read() {
+    fn utf16_with_a_byte_order_mark_is_decoded_like_utf8() {
         let text = "route: {receiver: 'größe 🔔'}\r\n";
         let units = || std::iter::once(0xfeff).chain(text.encode_utf16());
         assert_eq!(text_of(units().flat_map(u16::to_le_bytes).collect()).as_deref(), Ok(text));
@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_refused_with_its_place() {
+    fn invalid_bytes_are_refused_with_their_offset() {
         assert_eq!(text_of(b"ab\xff".to_vec()), Err(2));
         assert_eq!(text_of(b"\xff\xfea\0b".to_vec()), Err(4));
         assert_eq!(text_of(b"\xff\xfea\0\0\xd8b\0".to_vec()), Err(4), "half a character");

@@ -488,7 +488,7 @@ impl Pattern {
 
 impl FromText for Pattern {
     fn from_text(text: &str) -> Result<Self, Stop> {
-        re2::Anchored::without_allowance(text).map_err(|error| Stop::new(FaultKind::Regex, error.to_string()))?;
+        re2::Anchored::without_budget(text).map_err(|error| Stop::new(FaultKind::Regex, error.to_string()))?;
         Ok(Pattern(Some(text.to_owned())))
     }
 }
@@ -579,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_url_says_nothing_of_itself() {
+    fn the_error_for_an_invalid_secret_url_does_not_quote_it() {
         for text in ["http://hooks/tok%zz", "http://tok en/", "http://x:tok", "tok\n"] {
             let stop = SecretUrl::from_text(text).unwrap_err();
             assert!(!stop.reason.contains("tok"), "{}", stop.reason);

@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::{
     Identity, Roots, ServerName, Stream, Versions, context,
     error::library_text,
-    verify::{self, Verdict},
+    verify::{self, Verifier},
 };
 
 /// Which servers a client accepts.
@@ -42,17 +42,19 @@ impl Client {
     /// `InvalidData` if either side refused, else the error of `io`.
     pub async fn connect<S: AsyncRead + AsyncWrite + Unpin>(&self, name: &ServerName, io: S) -> io::Result<Stream<S>> {
         let mut ssl = self.ssl(name).map_err(|error| io::Error::other(library_text(&error)))?;
-        let verdict = match &self.trust {
+        let verifier = match &self.trust {
             Trust::Anyone => None,
             Trust::Roots(roots) => {
                 let roots = Arc::clone(roots);
                 let name = name.clone();
-                Some(Verdict::ask(&mut ssl, SslVerifyMode::PEER, move |chain| verify::server(chain, &roots, &name)))
+                Some(Verifier::install(&mut ssl, SslVerifyMode::PEER, move |chain| {
+                    verify::server(chain, &roots, &name)
+                }))
             }
         };
 
         ssl.set_connect_state();
-        Stream::handshake(ssl, io, verdict).await
+        Stream::handshake(ssl, io, verifier).await
     }
 
     fn ssl(&self, name: &ServerName) -> Result<Ssl, ErrorStack> {

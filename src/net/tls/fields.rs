@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_of_a_certificate_is_none() {
+    fn a_truncated_certificate_is_rejected() {
         let der = certificate();
         assert!((0..der.len()).all(|length| Fields::read(&der[..length]).is_none()));
     }

@@ -24,7 +24,7 @@ pub use context::Versions;
 pub use error::{alert, is_handshake_refusal};
 pub use identity::{Identity, RSA_BITS_MIN};
 pub use name::ServerName;
-pub use refusals::Refusals;
+pub use refusals::RefusalLog;
 pub use roots::Roots;
 pub use server::{ClientCheck, Server, ServerOptions};
 pub use stream::Stream;

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_sent_is_no_name() {
+    fn a_name_that_sni_cannot_carry_is_rejected() {
         for text in ["", ".", "a\0b", &"a".repeat(256)] {
             assert!(ServerName::new(text).is_none(), "{text:?}");
         }

@@ -15,9 +15,9 @@ const WARNINGS_MAX: usize = 32;
 
 /// A rate-limited log of failed TLS handshakes. It remembers when it last warned about each peer and reason.
 #[derive(Debug, Default)]
-pub struct Refusals(Mutex<BTreeMap<(IpAddr, String), Instant>>);
+pub struct RefusalLog(Mutex<BTreeMap<(IpAddr, String), Instant>>);
 
-impl Refusals {
+impl RefusalLog {
     /// Logs a failed handshake with `peer`. A new refusal is a warning. Repeats, and connections that merely close, as
     /// health checks do, are logged at level `debug`.
     pub fn log(&self, component: &'static str, peer: IpAddr, error: &io::Error) {
@@ -49,7 +49,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn warnings_are_limited_for_each_peer_and_reason_and_in_all() {
-        let refusals = Refusals::default();
+        let refusals = RefusalLog::default();
         let is_due = |host: u8, reason: &str| refusals.is_due([10, 0, 0, host].into(), reason.to_owned());
         assert_eq!([is_due(0, "a"), is_due(0, "a"), is_due(0, "b"), is_due(1, "a")], [true, false, true, true]);
         assert_eq!((2..200).filter(|host| is_due(*host, "a")).count(), WARNINGS_MAX - 3);

@@ -12,7 +12,7 @@ use super::{
     Identity, Roots, Stream, Versions,
     context::{self, SUITES, SUITES_OF_TLS13},
     error::library_text,
-    verify::{self, Verdict},
+    verify::{self, Verifier},
 };
 use crate::net::settings::TlsVersion;
 
@@ -72,14 +72,14 @@ impl Server {
         let mut ssl = Ssl::new(&self.context).map_err(failed)?;
         self.identity.present(&mut ssl).map_err(failed)?;
 
-        let verdict = self.clients.clone().map(|check| {
+        let verifier = self.clients.clone().map(|check| {
             let mut mode = SslVerifyMode::PEER;
             mode.set(SslVerifyMode::FAIL_IF_NO_PEER_CERT, check.is_required || check.allowed_names.is_some());
-            Verdict::ask(&mut ssl, mode, move |chain| verify::client(chain, &check))
+            Verifier::install(&mut ssl, mode, move |chain| verify::client(chain, &check))
         });
 
         ssl.set_accept_state();
-        Stream::handshake(ssl, io, verdict).await
+        Stream::handshake(ssl, io, verifier).await
     }
 }
 

@@ -13,7 +13,7 @@ use tokio_openssl::SslStream;
 
 use super::{
     error::{self, library_text, refused},
-    verify::Verdict,
+    verify::Verifier,
 };
 
 /// A TLS connection over `S`, after the handshake. As in Go, the peer may end it without `close_notify`.
@@ -26,14 +26,14 @@ pub struct Stream<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
-    pub(super) async fn handshake(ssl: Ssl, io: S, verdict: Option<Verdict>) -> io::Result<Self> {
+    pub(super) async fn handshake(ssl: Ssl, io: S, verifier: Option<Verifier>) -> io::Result<Self> {
         let inner = SslStream::new(ssl, io).map_err(|error| io::Error::other(library_text(&error)))?;
         let mut stream = Stream { inner, is_shut_down: false };
-        let done = poll_fn(|context| stream.ready().poll_do_handshake(context)).await;
+        let done = poll_fn(|context| stream.after_clearing_errors().poll_do_handshake(context)).await;
 
-        let refusal = match verdict {
-            Some(verdict) if done.is_ok() => verdict.conclude(stream.inner.ssl()).err(),
-            Some(verdict) => verdict.refusal(),
+        let refusal = match verifier {
+            Some(verifier) if done.is_ok() => verifier.conclude(stream.inner.ssl()).err(),
+            Some(verifier) => verifier.refusal(),
             None => None,
         };
         match refusal {
@@ -53,7 +53,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
 
     /// Clears OpenSSL's error queue for this thread, and returns the inner stream. Otherwise OpenSSL would report an
     /// error that another connection left there.
-    fn ready(&mut self) -> Pin<&mut SslStream<S>> {
+    fn after_clearing_errors(&mut self) -> Pin<&mut SslStream<S>> {
         drop(ErrorStack::get());
         Pin::new(&mut self.inner)
     }
@@ -61,13 +61,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Stream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.get_mut().ready().poll_read(context, buffer).map_err(error::of_stream)
+        self.get_mut().after_clearing_errors().poll_read(context, buffer).map_err(error::of_stream)
     }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.get_mut().ready().poll_write(context, bytes).map_err(error::of_stream)
+        self.get_mut().after_clearing_errors().poll_write(context, bytes).map_err(error::of_stream)
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -80,7 +80,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Stream<S> {
             return Poll::Ready(Ok(()));
         }
 
-        let done = ready!(this.ready().poll_shutdown(context));
+        let done = ready!(this.after_clearing_errors().poll_shutdown(context));
         this.is_shut_down = true;
         Poll::Ready(done.map_err(error::of_stream))
     }

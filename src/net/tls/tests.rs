@@ -156,9 +156,9 @@ async fn every_link_of_a_chain_is_checked() {
     expect(&genuine, Some(&root.pem()), None).await;
     expect(&genuine, Some(&middle.pem()), None).await;
 
-    let twin = authority("middle", None, |_| {});
-    let forged = peer(&[&twin], |_| {});
-    let forged = Peer(forged.0.replace(&twin.pem(), &middle.pem()), forged.1);
+    let impostor = authority("middle", None, |_| {});
+    let forged = peer(&[&impostor], |_| {});
+    let forged = Peer(forged.0.replace(&impostor.pem(), &middle.pem()), forged.1);
     expect(&forged, Some(&root.pem()), Some("signature failure")).await;
 
     let no_authority = authority("middle", Some(&root), |params| params.is_ca = IsCa::NoCa);
@@ -210,7 +210,7 @@ async fn no_certificate_of_a_chain_may_have_expired() {
 }
 
 #[tokio::test]
-async fn a_certificate_for_clients_is_none_for_servers() {
+async fn a_server_certificate_with_only_client_auth_is_refused() {
     let root = authority("root", None, |_| {});
     let client = peer(&[&root], |params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth]);
     accept(&client, Some(&root.pem()), &TLS13).await.unwrap();

@@ -75,24 +75,24 @@ type Check = dyn Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync;
 
 /// Runs a certificate check for one handshake, and keeps its result.
 #[derive(Clone)]
-pub(super) struct Verdict {
+pub(super) struct Verifier {
     check: Arc<Check>,
     /// The result of the check during the handshake, once it has run. An inner `None` means that it must be repeated
     /// after the handshake.
     early: Arc<OnceLock<Option<Result<(), Refusal>>>>,
 }
 
-impl Verdict {
+impl Verifier {
     /// Installs `check` as the verify callback of `ssl`. It thus runs during the handshake, and a refused peer gets an
     /// alert with the reason.
-    pub fn ask(
+    pub fn install(
         ssl: &mut SslRef,
         mode: SslVerifyMode,
         check: impl Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync + 'static,
     ) -> Self {
-        let verdict = Verdict { check: Arc::new(check), early: Arc::default() };
+        let verifier = Verifier { check: Arc::new(check), early: Arc::default() };
 
-        let shared = verdict.clone();
+        let shared = verifier.clone();
         ssl.set_verify_callback(mode, move |_, context| {
             let early = shared.early.get_or_init(|| shared.judge_early(context));
             match early {
@@ -103,7 +103,7 @@ impl Verdict {
             !matches!(early, Some(Err(_)))
         });
 
-        verdict
+        verifier
     }
 
     /// Returns the refusal with which the check ended the handshake, or `None` if it did not.

@@ -44,7 +44,7 @@ impl Context {
         let [version] = from_hex::<1>(fixed.get(..2)?)?;
         // Later versions may add fields at the end.
         let is_whole = if version == 0 { rest.is_empty() } else { rest.is_empty() || rest.starts_with(b"-") };
-        let has_dashes = [2, 35, 52].into_iter().all(|place| fixed.get(place) == Some(&b'-'));
+        let has_dashes = [2, 35, 52].into_iter().all(|index| fixed.get(index) == Some(&b'-'));
         if version == 0xff || !is_whole || !has_dashes {
             return None;
         }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     base::files,
-    net::tls::{ClientCheck, Identity, Refusals, Roots, Server, ServerOptions, alpn},
+    net::tls::{ClientCheck, Identity, RefusalLog, Roots, Server, ServerOptions, alpn},
 };
 
 /// Provides each new connection with the current TLS configuration.
@@ -20,7 +20,7 @@ pub(crate) struct Acceptor {
     /// Whether HTTP/2 is offered. Read from the file at start only.
     http2: bool,
     built: Mutex<Option<Built>>,
-    pub refusals: Refusals,
+    pub refusals: RefusalLog,
 }
 
 #[derive(Debug)]
@@ -32,7 +32,7 @@ struct Built {
 
 impl Acceptor {
     pub fn new(file: Arc<WebFile>, http2: bool) -> Self {
-        Acceptor { file, http2, built: Mutex::new(None), refusals: Refusals::default() }
+        Acceptor { file, http2, built: Mutex::new(None), refusals: RefusalLog::default() }
     }
 
     /// Returns the TLS server for a new connection. It is rebuilt if the web configuration file or a certificate file

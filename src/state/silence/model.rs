@@ -8,7 +8,7 @@ use super::{label_names, schedule::ScheduleError};
 use crate::{
     alert::{
         Labels,
-        matcher::{Allowance, MatchOp, Matcher, MatcherError, ParseMode, valid_label_name},
+        matcher::{MatchOp, Matcher, MatcherError, ParseMode, PatternBudget, valid_label_name},
     },
     base::{
         clock::{Time, delta},
@@ -430,7 +430,7 @@ fn read_matchers(
     // A stored silence can be extended even if it is beyond the limits for new ones.
     let unchanged = old.and_then(Silence::matchers).filter(|matchers| are_written_as(matchers, texts));
 
-    let mut budget = Allowance::default();
+    let mut budget = PatternBudget::default();
     let mut matchers = Vec::with_capacity(texts.len());
     for (index, text) in texts.iter().enumerate() {
         if !valid_label_name(mode, &text.name) {
@@ -456,7 +456,7 @@ fn are_written_as(matchers: &[Matcher], texts: &[MatcherText]) -> bool {
     parts.eq(texts.iter().map(|text| (text.op, text.name.as_str(), text.value.as_str())))
 }
 
-fn read_matcher(index: usize, text: &MatcherText, budget: &mut Allowance) -> Result<Matcher, InvalidSilence> {
+fn read_matcher(index: usize, text: &MatcherText, budget: &mut PatternBudget) -> Result<Matcher, InvalidSilence> {
     Matcher::within(budget, text.op, &text.name, &text.value).map_err(|error| match error {
         MatcherError::Regex(source) if source.is_too_large() => InvalidSilence::TooLarge { index, source },
         anchored => {

@@ -142,8 +142,8 @@ impl Fault {
     }
 
     /// Returns error 602, which says that the required key `what` is missing from `location`.
-    pub fn required(what: &str, place: &str) -> Self {
-        Fault::new(602, format!("{what} in {place} is required"))
+    pub fn required(what: &str, location: &str) -> Self {
+        Fault::new(602, format!("{what} in {location} is required"))
     }
 
     pub fn answer(&self) -> Answer {

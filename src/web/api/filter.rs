@@ -11,7 +11,7 @@ use super::{
 use crate::{
     alert::{
         Labels,
-        matcher::{Allowance, Matcher, ParseMode, parse_matcher, parse_matchers},
+        matcher::{Matcher, ParseMode, PatternBudget, parse_matcher, parse_matchers},
     },
     config::Receiver,
     go::re2::Anchored,
@@ -148,9 +148,9 @@ pub(super) fn matchers(query: &Query<'_>, name: &str, mode: ParseMode) -> Result
         all.extend(parsed.map_err(|error| error.to_string())?);
     }
 
-    let mut allowance = Allowance::default();
+    let mut budget = PatternBudget::default();
     for matcher in &all {
-        matcher.count(&mut allowance).map_err(|error| error.to_string())?;
+        matcher.count(&mut budget).map_err(|error| error.to_string())?;
     }
     Ok(all)
 }

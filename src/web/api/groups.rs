@@ -34,7 +34,7 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     let receivers = Receivers::of(&groups);
     groups.retain(|group| show_muted || group.muted_by.is_empty());
 
-    let writer = Writer {
+    let writer = GroupsWriter {
         silences: Arc::clone(&handles.silences),
         inhibitor: handles.dispatcher.inhibitor(),
         filter,
@@ -44,7 +44,7 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
         open: None,
         wrote_group: false,
     };
-    Ok(stream(writer, Writer::step))
+    Ok(stream(writer, GroupsWriter::step))
 }
 
 /// The receivers to show with each alert: the sorted receivers of all listed groups that contain the alert.
@@ -78,25 +78,25 @@ impl Receivers {
 }
 
 /// Writes the JSON of the groups incrementally, one alert per step.
-struct Writer {
+struct GroupsWriter {
     silences: Arc<Silences>,
     inhibitor: Arc<Inhibitor>,
     filter: AlertFilter,
     receivers: Receivers,
     now: Time,
     groups: Lookahead<GroupView>,
-    open: Option<Open>,
+    open: Option<OpenGroup>,
     wrote_group: bool,
 }
 
 /// The group that is being written, with its remaining alerts.
-struct Open {
+struct OpenGroup {
     view: GroupView,
     entries: Lookahead<(Fingerprint, Arc<Entry>)>,
     wrote_alert: bool,
 }
 
-impl Writer {
+impl GroupsWriter {
     /// Starts the next group, writes its next alert, or closes it. Returns `false` when all groups have been written.
     fn step(&mut self, out: &mut Vec<u8>) -> bool {
         let Some(mut open) = self.open.take() else {
@@ -105,7 +105,7 @@ impl Writer {
             };
             let Some(mut view) = self.groups.next(firsts) else { return false };
             let entries = Lookahead::new(mem::take(&mut view.alerts));
-            self.open = Some(Open { view, entries, wrote_alert: false });
+            self.open = Some(OpenGroup { view, entries, wrote_alert: false });
             return true;
         };
 
@@ -122,7 +122,7 @@ impl Writer {
         true
     }
 
-    fn alert(&mut self, out: &mut Vec<u8>, open: &mut Open, entry: &Entry) {
+    fn alert(&mut self, out: &mut Vec<u8>, open: &mut OpenGroup, entry: &Entry) {
         if has_ended(&entry.lock(), self.now) {
             return;
         }
@@ -151,7 +151,7 @@ impl Writer {
 
 /// Writes the fields of a group that follow its alerts, unless no alert was written. As in Alertmanager, strings are
 /// escaped for HTML in alerts but not in these fields.
-fn close(out: &mut Vec<u8>, open: &Open, now: Time) {
+fn close(out: &mut Vec<u8>, open: &OpenGroup, now: Time) {
     if !open.wrote_alert {
         return;
     }

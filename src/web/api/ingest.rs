@@ -102,7 +102,7 @@ impl Ingest {
 
         let mut warning = None;
         let mut errors = Vec::new();
-        let mut no_room = 0;
+        let mut refused_count = 0;
         let read = alerts_body::read(&text, &mut |drafts| {
             if warning.is_none() {
                 warning = drafts.iter().find_map(|draft| draft.warning(now));
@@ -112,12 +112,12 @@ impl Ingest {
 
             let valid = self.validate(drafts, now, resolve_timeout, &mut errors);
             self.slow_clocks.warn_of(&valid, now);
-            no_room += self.intake.accept(&valid, now);
+            refused_count += self.intake.accept(&valid, now);
         });
 
         let bad_link = read.inspect_err(|fault| log_invalid(&fault.message))?;
-        if no_room > 0 {
-            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(no_room)));
+        if refused_count > 0 {
+            return Ok(refused(StatusCode::TOO_MANY_REQUESTS, &self.intake.refusal(refused_count)));
         }
         if let Some(fault) = bad_link {
             // The alerts were accepted, but without their invalid `generatorURL`.

@@ -6,11 +6,11 @@ use http::StatusCode;
 use super::answer::{Answer, Body, json_body};
 
 /// The size at which a chunk is sent. Shorter lists are sent whole, with a `Content-Length`.
-const PIECE_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// An iterator over the chunks of a JSON array. `step` writes the array's content into a buffer until it returns
 /// `false`.
-struct Pieces<W, S> {
+struct Chunks<W, S> {
     writer: W,
     step: S,
     state: State,
@@ -23,7 +23,7 @@ enum State {
     Done,
 }
 
-impl<W, S> Iterator for Pieces<W, S>
+impl<W, S> Iterator for Chunks<W, S>
 where
     S: FnMut(&mut W, &mut Vec<u8>) -> bool,
 {
@@ -32,12 +32,12 @@ where
     fn next(&mut self) -> Option<Bytes> {
         let mut out = match self.state {
             State::Start => b"[".to_vec(),
-            State::Middle => Vec::with_capacity(PIECE_BYTES + PIECE_BYTES / 8),
+            State::Middle => Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 8),
             State::Done => return None,
         };
 
         self.state = State::Middle;
-        while out.len() < PIECE_BYTES {
+        while out.len() < CHUNK_BYTES {
             if !(self.step)(&mut self.writer, &mut out) {
                 out.extend_from_slice(b"]\n");
                 self.state = State::Done;
@@ -55,11 +55,11 @@ where
     W: Send + Sync + 'static,
     S: FnMut(&mut W, &mut Vec<u8>) -> bool + Send + Sync + 'static,
 {
-    let mut pieces = Pieces { writer, step, state: State::Start };
-    let first = pieces.next().unwrap_or_default();
-    let body = match pieces.state {
+    let mut chunks = Chunks { writer, step, state: State::Start };
+    let first = chunks.next().unwrap_or_default();
+    let body = match chunks.state {
         State::Done => Body::whole(first),
-        _ => Body::chunks(std::iter::once(first).chain(pieces)),
+        _ => Body::chunks(std::iter::once(first).chain(chunks)),
     };
     json_body(StatusCode::OK, body)
 }
@@ -93,32 +93,32 @@ mod tests {
     use super::*;
 
     /// Returns the body chunks of a list of those numbers below `count` that `keep` accepts.
-    async fn pieces(count: usize, keep: fn(usize) -> bool) -> Vec<Bytes> {
+    async fn chunks(count: usize, keep: fn(usize) -> bool) -> Vec<Bytes> {
         let answer = list(0..count, move |out, item| {
             out.extend_from_slice(format!("\"{item:0>100}\"").as_bytes());
             keep(item)
         });
 
         let mut body = answer.into_body();
-        let mut pieces = Vec::new();
+        let mut chunks = Vec::new();
         while let Some(Ok(frame)) = body.frame().await {
-            pieces.extend(frame.into_data());
+            chunks.extend(frame.into_data());
         }
-        pieces
+        chunks
     }
 
     #[tokio::test]
     async fn omitted_items_leave_no_comma() {
-        assert_eq!(pieces(0, |_| true).await, ["[]\n"]);
-        assert_eq!(pieces(9, |_| false).await, ["[]\n"]);
-        let text = pieces(9, |item| item % 3 == 1).await.concat();
+        assert_eq!(chunks(0, |_| true).await, ["[]\n"]);
+        assert_eq!(chunks(9, |_| false).await, ["[]\n"]);
+        let text = chunks(9, |item| item % 3 == 1).await.concat();
         assert_eq!(serde_json::from_slice::<Vec<String>>(&text).unwrap().len(), 3);
     }
 
     #[tokio::test]
-    async fn a_long_list_is_sent_in_pieces() {
-        let pieces = pieces(2_000, |_| true).await;
-        assert_eq!(pieces.len(), 4);
-        assert_eq!(serde_json::from_slice::<Vec<String>>(&pieces.concat()).unwrap().len(), 2_000);
+    async fn a_long_list_is_sent_in_chunks() {
+        let chunks = chunks(2_000, |_| true).await;
+        assert_eq!(chunks.len(), 4);
+        assert_eq!(serde_json::from_slice::<Vec<String>>(&chunks.concat()).unwrap().len(), 2_000);
     }
 }

@@ -28,7 +28,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let text = |name| parameters.last(name).filter(|text| !text.is_empty());
     let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
     let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
-    let terms = ReportOptions::read(text("by"), text("night"), text("tz"))
+    let options = ReportOptions::read(text("by"), text("night"), text("tz"))
         .map_err(|(name, why)| BadParameter(format!("bad {name}: {why}")))?;
 
     let format = text("format").unwrap_or("json");
@@ -46,12 +46,12 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
         .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
 
     let download = handles.decisions.limiter().download_permit().await;
-    let mut account = MergedHistory::read(&handles.decisions, &query, now).await;
-    let heartbeats_left_out = if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
-    let report = Report::of(&account, since, &terms, &handles.silences.all(), handles.silences.kept_from(now));
-    drop(account);
+    let mut history = MergedHistory::read(&handles.decisions, &query, now).await;
+    let heartbeats_left_out = if has_heartbeats { 0 } else { history.leave_out_heartbeats() };
+    let report = Report::of(&history, since, &options, &handles.silences.all(), handles.silences.kept_from(now));
+    drop(history);
 
-    let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &terms, now));
+    let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &options, now));
     let report = Report { heartbeats_left_out, shadow, ..report };
 
     if format == "csv" {

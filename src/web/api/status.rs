@@ -29,13 +29,13 @@ pub struct ClusterStatus {
     /// The details of all known members. They appear under the JSON key `members`, which Alertmanager does not have.
     pub members: Vec<MemberStatus>,
     /// The `--cluster.peer` addresses at which there is no member. Only the web UI shows them.
-    pub absent: Vec<MemberlessAddress>,
+    pub memberless: Vec<MemberlessAddress>,
     /// Set while "resolved" notifications for expired alerts are held back, because unreachable peers may still receive
     /// those alerts. It appears under the JSON key `heldEnds`.
     pub held_ends: Option<HeldEnds>,
     /// The names of peers with a different configuration, whose alerts this node does not accept. Only the web UI shows
     /// them.
-    pub foreign: Vec<String>,
+    pub mismatched_peers: Vec<String>,
     pub setup: ClusterSetup,
 }
 
@@ -45,7 +45,7 @@ pub struct ClusterSetup {
     /// The value of `--cluster.label`. Nodes with another label are rejected.
     pub label: String,
     /// Whether `--cluster.secret-file` is set.
-    pub is_sealed: bool,
+    pub has_secret: bool,
     /// Whether `--cluster.tls-config` is set.
     pub has_tls: bool,
     /// The number of `--cluster.peer` flags.
@@ -56,7 +56,7 @@ pub struct ClusterSetup {
     pub settle_timeout: Duration,
     /// The number of packets and streams rejected since the start, for each `reason` label of
     /// `alertmanager_cluster_strangers_total`.
-    pub strangers: Vec<(&'static str, u64)>,
+    pub rejected_traffic: Vec<(&'static str, u64)>,
 }
 
 /// A host name in `--cluster.peer`.

@@ -275,7 +275,7 @@ async fn all_responses_forbid_caching() {
 }
 
 #[tokio::test]
-async fn a_storm_is_refused_and_what_gives_way_leaves_its_group() {
+async fn a_storm_is_refused_and_an_evicted_alert_leaves_its_group() {
     let api = api(CONFIG);
     let alert = |name: &str, number| {
         format!(

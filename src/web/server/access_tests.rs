@@ -153,11 +153,11 @@ async fn a_silence_keeps_its_author_names_who_changed_it_and_is_changed_only_wit
     assert_eq!(post(DB, silence("web", 2091), "").await, (403, refusal.to_owned()));
 
     let own = post(DB, silence("db", 2091), "").await.1;
-    let foreign = post(SRE, silence("web", 2091), "").await.1;
+    let of_other_team = post(SRE, silence("web", 2091), "").await.1;
     assert_eq!(post(DB, silence("web", 2091), &own).await.0, 403);
-    assert_eq!(post(DB, silence("db", 2091), &foreign).await.0, 403);
-    assert_eq!(call(DB, "DELETE", &foreign).await.0, 403);
-    assert_eq!([names(&own).await, names(&foreign).await], ["d created d", "s created s"]);
+    assert_eq!(post(DB, silence("db", 2091), &of_other_team).await.0, 403);
+    assert_eq!(call(DB, "DELETE", &of_other_team).await.0, 403);
+    assert_eq!([names(&own).await, names(&of_other_team).await], ["d created d", "s created s"]);
 
     post(SRE, silence("db", 2092), &own).await;
     assert_eq!(names(&own).await, "d extended s");

@@ -97,8 +97,8 @@ impl Framing {
             }
             At::Headers | At::ChunkHead | At::Trailers => {
                 let (length, is_whole) = line();
-                let room = LINE_BYTES_MAX.saturating_sub(self.line.len());
-                self.line.extend_from_slice(&bytes[..length.min(room)]);
+                let bytes_left = LINE_BYTES_MAX.saturating_sub(self.line.len());
+                self.line.extend_from_slice(&bytes[..length.min(bytes_left)]);
                 if is_whole {
                     self.end_of_line();
                     self.line.clear();
@@ -226,7 +226,7 @@ mod tests {
     proptest! {
         /// The result does not depend on how the bytes are split, and no byte is lost.
         #[test]
-        fn pieces_make_no_difference(
+        fn the_output_does_not_depend_on_how_the_input_is_split(
             bytes in "([ -~]{0,9}|\r\n|\n|\"|GET / |Content-Length: 3\r\n|Transfer-Encoding: chunked\r\n|3\r\n|0\r\n){0,20}",
             piece in 1usize..30,
         ) {

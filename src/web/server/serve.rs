@@ -225,12 +225,12 @@ impl Server {
         let failed_posts = Arc::clone(&self.failed_posts);
         service_fn(move |mut request: Request<Incoming>| {
             if request.body().is_end_stream()
-                && let Some(answer) = service.at_once(&request)
+                && let Some(answer) = service.answer_without_waiting(&request)
             {
                 return Either::Left(ready(Ok(answer)));
             }
 
-            service.note_sender(&mut request, from.ip());
+            service.set_remote_address(&mut request, from.ip());
             let service = Arc::clone(&service);
             let failed_posts = Arc::clone(&failed_posts);
             // Boxed, because the future is large and moved several times before it runs.

@@ -67,7 +67,7 @@ struct Guard {
 
 /// A request extension with the remote IP address of the connection.
 #[derive(Clone, Copy)]
-struct Sender(IpAddr);
+struct RemoteAddress(IpAddr);
 
 impl Service {
     pub fn new(
@@ -104,7 +104,7 @@ impl Service {
 
     /// The fast path: returns the response to `request` if it needs no waiting, no web configuration file and no
     /// tracing. Otherwise returns `None`. Most requests are health probes, which thus cost no future.
-    pub fn at_once<B>(&self, request: &Request<B>) -> Option<Answer> {
+    pub fn answer_without_waiting<B>(&self, request: &Request<B>) -> Option<Answer> {
         if self.guard.is_some() || self.api.tracer.is_on() {
             return None;
         }
@@ -121,9 +121,9 @@ impl Service {
 
     /// Stores the remote address `from` in `request` for [`Service::answer`]. It is needed only if a trusted proxy is
     /// configured.
-    pub fn note_sender<B>(&self, request: &mut Request<B>, from: IpAddr) {
+    pub fn set_remote_address<B>(&self, request: &mut Request<B>, from: IpAddr) {
         if self.access.proxy.is_some() {
-            request.extensions_mut().insert(Sender(from));
+            request.extensions_mut().insert(RemoteAddress(from));
         }
     }
 
@@ -231,7 +231,7 @@ impl Service {
     where
         B: HttpBody<Data = Bytes>,
     {
-        let from = request.extensions().get::<Sender>().map(|sender| sender.0);
+        let from = request.extensions().get::<RemoteAddress>().map(|remote| remote.0);
         let mut visitor = match Visitor::of(&self.access, login, from, request.headers()) {
             Ok(visitor) => visitor,
             Err(text) => return pages::error(StatusCode::BAD_REQUEST, &text),

@@ -39,7 +39,7 @@ impl TestServer {
     }
 
     pub async fn answer_from(&self, from: &str, mut request: Request<Full<Bytes>>) -> Answer {
-        self.service.note_sender(&mut request, from.parse().unwrap());
+        self.service.set_remote_address(&mut request, from.parse().unwrap());
         self.answer(request).await
     }
 }

@@ -47,15 +47,15 @@ impl Pairs {
 
 /// Builds a URL by appending query parameters to a path.
 #[derive(Clone, Debug)]
-pub struct Address {
+pub struct UrlBuilder {
     text: String,
     has_query: bool,
 }
 
-impl Address {
+impl UrlBuilder {
     #[must_use]
     pub fn new(path: impl Into<String>) -> Self {
-        Address { text: path.into(), has_query: false }
+        UrlBuilder { text: path.into(), has_query: false }
     }
 
     #[must_use]
@@ -67,7 +67,7 @@ impl Address {
     }
 
     #[must_use]
-    pub fn done(self) -> String {
+    pub fn build(self) -> String {
         self.text
     }
 }
@@ -91,9 +91,9 @@ mod tests {
 
     #[test]
     fn query_values_round_trip() {
-        let address = Address::new("./alerts").with("filter", "a=~\"b&c#?+%\u{202e} d\"").with("x", "").done();
-        let (_, query) = address.split_once('?').unwrap();
+        let url = UrlBuilder::new("./alerts").with("filter", "a=~\"b&c#?+%\u{202e} d\"").with("x", "").build();
+        let (_, query) = url.split_once('?').unwrap();
         assert_eq!(Pairs::parse(query.as_bytes()).text("filter"), Some("a=~\"b&c#?+%\u{202e} d\""));
-        assert!(address.bytes().all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'<' | b'>' | b'\'')));
+        assert!(url.bytes().all(|byte| byte.is_ascii_graphic() && !matches!(byte, b'"' | b'<' | b'>' | b'\'')));
     }
 }

@@ -6,7 +6,7 @@
 use http::{HeaderMap, header};
 
 use super::{
-    address::{Address, Pairs, escaped},
+    address::{Pairs, UrlBuilder, escaped},
     csrf::is_own_page,
 };
 
@@ -37,8 +37,8 @@ impl Back {
     }
 
     /// Parses the URL of a page. Only the end of the path is read, because a proxy may have added a prefix.
-    fn parse(address: &str) -> Option<Self> {
-        let (path, query) = address.split_once('?').unwrap_or((address, ""));
+    fn parse(url: &str) -> Option<Self> {
+        let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let mut segments = path.rsplit('/');
         let path = match (segments.next()?, segments.next()) {
             ("alerts", _) | ("", Some(_)) => "alerts".to_owned(),
@@ -51,9 +51,9 @@ impl Back {
     }
 
     /// Returns the relative URL of the page. `root` is the relative path to the start page.
-    pub fn address(&self, root: &str) -> Address {
+    pub fn url(&self, root: &str) -> UrlBuilder {
         let kept = self.query.iter().filter(|(name, _)| !DROPPED.contains(name));
-        kept.fold(Address::new(format!("{root}{}", self.path)), |to, (name, value)| to.with(&escaped(name), value))
+        kept.fold(UrlBuilder::new(format!("{root}{}", self.path)), |to, (name, value)| to.with(&escaped(name), value))
     }
 }
 
@@ -75,7 +75,7 @@ mod tests {
             let headers = [(header::HOST, "am.example"), (header::REFERER, referer)];
             let headers = HeaderMap::from_iter(headers.map(|(name, value)| (name, value.parse().unwrap())));
             let back = Back::of(None, &headers, "https://outside.example");
-            assert_eq!(back.map(|back| back.address("").done()).as_deref(), expected, "{referer}");
+            assert_eq!(back.map(|back| back.url("").build()).as_deref(), expected, "{referer}");
             assert!(Back::of(Some(""), &headers, "").is_none());
         }
     }
@@ -85,10 +85,10 @@ mod tests {
 
         #[test]
         fn any_field_stays_on_this_server(field in r"(?s)(//|https://|\.\./)?[^?]{0,9}/(alerts|silences|why/a|)\?.{0,20}") {
-            let address = Back::parse(&field).unwrap().address("").done();
-            let path = address.split('?').next().unwrap();
+            let url = Back::parse(&field).unwrap().url("").build();
+            let path = url.split('?').next().unwrap();
             prop_assert!(["alerts", "silences", "why/000000000000000a"].contains(&path));
-            prop_assert!(address.bytes().all(|byte| byte.is_ascii_graphic()));
+            prop_assert!(url.bytes().all(|byte| byte.is_ascii_graphic()));
         }
     }
 }

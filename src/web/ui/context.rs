@@ -94,9 +94,9 @@ impl<'a> Context<'a> {
             return Vec::new();
         }
 
-        let absence = PostGaps { answered: reached(&self.cluster()), ..self.handles.alerts.post_gaps() };
+        let post_gaps = PostGaps { answered: reached(&self.cluster()), ..self.handles.alerts.post_gaps() };
         let is_held = |entry: &&Entry| {
-            !Phase::of(&entry.lock(), entry.source(), entry.grace_until(), &absence, self.snapshot.now).is_resolved()
+            !Phase::of(&entry.lock(), entry.source(), entry.grace_until(), &post_gaps, self.snapshot.now).is_resolved()
         };
         self.snapshot.expired.values().map(Arc::as_ref).filter(is_held).collect()
     }
@@ -116,7 +116,7 @@ impl<'a> Context<'a> {
     }
 
     /// Whether the node runs with `--silences.send-resolved`.
-    pub fn silences_let_ends_pass(&self) -> bool {
+    pub fn silences_send_resolved(&self) -> bool {
         self.handles.silences.lets_ends_pass()
     }
 

@@ -575,7 +575,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_has_the_words_that_a_reader_sees() {
+    fn the_plain_text_has_the_visible_words_without_markup() {
         let pieces = [tag("good", "ok", "a & b"), Html::of(label("n", "ü\n\u{202e}")), Html::of(Prose("c\nd"))];
         let path = join(pieces, Html::text_only(" › "));
 

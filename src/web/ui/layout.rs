@@ -101,7 +101,7 @@ impl Health {
             return bad("wait", "catching up".into(), "nothing is sent until state was exchanged".into());
         }
 
-        let total = cluster.members.len() + cluster.absent.len();
+        let total = cluster.members.len() + cluster.memberless.len();
         let down = cluster
             .members
             .iter()
@@ -110,7 +110,7 @@ impl Health {
         let name = |peer: &MemberlessAddress| {
             peer.left.as_ref().map_or_else(|| peer.address.to_string(), |(name, _)| name.clone())
         };
-        let gone: Vec<String> = down.chain(cluster.absent.iter().map(name)).collect();
+        let gone: Vec<String> = down.chain(cluster.memberless.iter().map(name)).collect();
 
         match &*gone {
             [] if total <= 1 => good("1 node", "no peers"),
@@ -129,7 +129,7 @@ pub fn failing_badge(failing: &[FailingReceiver]) -> String {
 /// Returns whether this node reaches all, more than half, or at most half of its cluster.
 pub fn reached(cluster: &ClusterStatus) -> Answered {
     let up = cluster.members.iter().filter(|member| member.state != "down").count();
-    match cluster.members.len() + cluster.absent.len() {
+    match cluster.members.len() + cluster.memberless.len() {
         total if up == total => Answered::All,
         total if 2 * up > total => Answered::Most,
         _ => Answered::Few,
@@ -182,7 +182,7 @@ mod tests {
         let left =
             MemberlessAddress { address: ([10, 0, 0, 3], 9094).into(), left: Some(("c".into(), Default::default())) };
         let name = Some("a".to_owned());
-        let status = ClusterStatus { name, settled: true, absent: vec![left], ..ClusterStatus::default() };
+        let status = ClusterStatus { name, settled: true, memberless: vec![left], ..ClusterStatus::default() };
         assert_eq!(Health::of(&status, false).long, "c is unreachable");
     }
 }

@@ -206,12 +206,12 @@ impl<'p> Endpoint<'p> {
 
 /// Returns the `action` of a form for the page at the relative `url`. If the form changes silences, that is its path
 /// below `/api/v2`.
-pub fn form_action(address: &str) -> String {
-    let (path, query) = address.split_at(address.find('?').unwrap_or(address.len()));
+pub fn form_action(url: &str) -> String {
+    let (path, query) = url.split_at(url.find('?').unwrap_or(url.len()));
     let (root, page) = path.split_at(path.len() - path.trim_start_matches(['.', '/']).len());
 
     let below_api = Endpoint::of(&format!("/{page}")).and_then(Endpoint::form_path);
-    below_api.map_or_else(|| address.to_owned(), |path| format!("{root}api/v2{path}{query}"))
+    below_api.map_or_else(|| url.to_owned(), |path| format!("{root}api/v2{path}{query}"))
 }
 
 /// Returns the relative path to the start page from `depth` levels below it. `depth` is clamped to between 1 and 4.

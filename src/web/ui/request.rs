@@ -1,7 +1,7 @@
 //! A parsed request: its query, its form and its user.
 
 use super::{
-    address::{Address, Pairs},
+    address::{Pairs, UrlBuilder},
     back::Back,
     times::LocalTime,
 };
@@ -34,20 +34,20 @@ pub struct PageRequest {
 impl PageRequest {
     /// Starts the relative URL of `path`, which is given from the start page.
     #[must_use]
-    pub fn to(&self, path: &str) -> Address {
-        Address::new(format!("{}{path}", self.root))
+    pub fn to(&self, path: &str) -> UrlBuilder {
+        UrlBuilder::new(format!("{}{path}", self.root))
     }
 
     /// Returns the value of the form field `back`, which passes [`Self::back`] on to the next request.
     #[must_use]
     pub fn back_field(&self) -> String {
-        self.back.as_ref().map(|back| back.address("").done()).unwrap_or_default()
+        self.back.as_ref().map(|back| back.url("").build()).unwrap_or_default()
     }
 
     /// Returns the URL of the page that the user came from, or else the URL of `path`.
     #[must_use]
     pub fn back_or(&self, path: &str) -> String {
-        self.back.as_ref().map_or_else(|| self.to(path), |back| back.address(self.root)).done()
+        self.back.as_ref().map_or_else(|| self.to(path), |back| back.url(self.root)).build()
     }
 
     #[must_use]

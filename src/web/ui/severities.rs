@@ -147,14 +147,14 @@ mod tests {
     }
 
     #[test]
-    fn each_word_is_counted_apart_and_the_worst_comes_first() {
+    fn each_severity_is_counted_separately_and_the_most_severe_comes_first() {
         let counts = counts(&["warning", "high", "P1", "critical", "high", "P0", "odd"]);
         assert_eq!(counts.serious(), "1 P0, 1 critical, 1 P1, 2 high");
         assert_eq!((counts.total(), counts.named().count(), counts.rest()), (7, 6, None));
     }
 
     #[test]
-    fn very_many_words_share_a_count() {
+    fn severities_beyond_the_limit_share_one_count() {
         let counts = counts(&["a", "b", "c", "d", "e", "f", "g", "h", "i", "i", "critical"]);
         assert_eq!(counts.named().next().unwrap().0.word(), "critical");
         assert_eq!(counts.rest().unwrap(), "3 of other severities");

@@ -291,8 +291,8 @@ pub(super) fn without_values(page: &str) -> String {
 }
 
 /// Resolves the URL `relative` against the path `page`, and returns its path and query.
-pub(super) fn resolved(page: &str, address: &str) -> String {
+pub(super) fn resolved(page: &str, relative: &str) -> String {
     let base = url::Url::parse(&format!("http://x{page}")).unwrap();
-    let url = base.join(address).unwrap();
+    let url = base.join(relative).unwrap();
     url[url::Position::BeforePath..url::Position::AfterQuery].to_owned()
 }

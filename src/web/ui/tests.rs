@@ -256,9 +256,9 @@ async fn a_silence_is_made_changed_and_expired_with_plain_forms() {
 
     // Expire it, after a confirmation.
     let expire = format!("{}/expire", silence.split('?').next().unwrap());
-    let question = browser.page(&expire).await;
-    assert!(question.contains("2 alerts become active, 2 of them critical"), "{question}");
-    let (action, form) = fields(&question, "method=\"post\"");
+    let confirmation = browser.page(&expire).await;
+    assert!(confirmation.contains("2 alerts become active, 2 of them critical"), "{confirmation}");
+    let (action, form) = fields(&confirmation, "method=\"post\"");
     let done = browser.post(&resolved(&expire, &action), &form).await;
     assert_eq!(done.status, 303);
     assert_eq!(browser.silences(State::Expired).len(), 1);

@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_morning_is_the_next_one() {
+    fn next_returns_the_first_future_time_with_that_hour_and_weekday() {
         let time = berlin("2026-11-22T02:58:40Z");
         assert_eq!(time.next(8, None), parse_time("2026-11-22T07:00:00Z").unwrap());
         assert_eq!(time.next(3, None), parse_time("2026-11-23T02:00:00Z").unwrap());

@@ -7,7 +7,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, header::AUTHORIZATION};
 use super::credentials::{Credentials, Provider, unavailable};
 use crate::{
     integrations::NotifyError,
-    net::http_client::{Doubling, Request, read_text_file},
+    net::http_client::{DoublingTimeout, Request, read_text_file},
 };
 
 /// The initial timeout of a metadata request. It is short, because a metadata service responds at once if it exists.
@@ -81,7 +81,7 @@ impl Provider<'_> {
 
     async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
         // The growing timeout is shared by the whole process, because a machine has only one metadata service.
-        static GROWTH: std::sync::LazyLock<Doubling> = std::sync::LazyLock::new(Doubling::default);
+        static GROWTH: std::sync::LazyLock<DoublingTimeout> = std::sync::LazyLock::new(DoublingTimeout::default);
 
         let limit = GROWTH.limit(TIME_MAX);
         let began = self.local.now();

@@ -103,7 +103,7 @@ async fn a_request_that_the_server_has_not_processed_is_sent_again() {
 }
 
 #[tokio::test]
-async fn a_server_that_always_refuses_has_got_nothing() {
+async fn a_stream_that_is_always_refused_is_reported_as_not_sent() {
     let (result, seen) = outcome(&[Reply::Refuse]).await;
     let error = result.unwrap_err();
     assert_eq!((&*error.message, error.sent), ("Post \"<redacted>\": http2: REFUSED_STREAM", false));
@@ -119,6 +119,6 @@ async fn a_request_that_the_server_may_have_processed_is_not_sent_again() {
 }
 
 #[tokio::test]
-async fn a_head_of_30_kb_is_an_answer() {
+async fn a_response_head_of_30_kb_is_accepted() {
     assert_eq!(outcome(&[Reply::LargeHead]).await, (Ok(200), 1));
 }

@@ -9,7 +9,7 @@ use super::support::{Answer, Server, client, plain, post};
 use crate::net::http_client::{Client, ErrorKind, Request};
 
 const IDLE: usize = 4;
-const PATIENCE: Duration = Duration::from_millis(100);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Starts a server, and gives `client` [`IDLE`] idle connections to it.
 async fn connected(client: &Client) -> Server {
@@ -40,7 +40,7 @@ async fn a_timeout_drops_the_idle_connections_of_its_destination_only() {
     let server = connected(&client).await;
     let other = connected(&client).await;
 
-    let request = Request { timeout: Some(PATIENCE), ..post(server.url("/silent")) };
+    let request = Request { timeout: Some(SHORT_TIMEOUT), ..post(server.url("/silent")) };
     assert_eq!(client.send(request).await.unwrap_err().kind, ErrorKind::Timeout);
 
     assert!(next_request_dials(&client, &server).await);
@@ -52,7 +52,7 @@ async fn a_cancelled_request_drops_the_idle_connections() {
     let client = client(&plain());
     let server = connected(&client).await;
 
-    timeout(PATIENCE, client.send(post(server.url("/silent")))).await.unwrap_err();
+    timeout(SHORT_TIMEOUT, client.send(post(server.url("/silent")))).await.unwrap_err();
     assert!(next_request_dials(&client, &server).await);
 }
 

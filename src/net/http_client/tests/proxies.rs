@@ -58,7 +58,7 @@ async fn connect_proxy(
 ) -> (std::net::SocketAddr, mpsc::UnboundedReceiver<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let (tell, told) = mpsc::unbounded_channel();
+    let (requests_tx, connect_requests) = mpsc::unbounded_channel();
 
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
@@ -73,7 +73,7 @@ async fn connect_proxy(
                 }
             }
 
-            tell.send(lines).unwrap();
+            requests_tx.send(lines).unwrap();
             stream.write_all(answer.as_bytes()).await.unwrap();
             if let Some(target) = target {
                 let mut upstream = TcpStream::connect(target).await.unwrap();
@@ -82,7 +82,7 @@ async fn connect_proxy(
         }
     });
 
-    (address, told)
+    (address, connect_requests)
 }
 
 #[tokio::test]
@@ -90,7 +90,7 @@ async fn an_https_target_is_reached_through_a_tunnel() {
     let authority = Authority::new();
     let identity = authority.identity("hooks.example.org");
     let target = Server::with_tls(Some(server_config(&identity, None)), |_| Answer::ok()).await;
-    let (proxy, mut told) =
+    let (proxy, mut connect_requests) =
         connect_proxy("HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\n", Some(target.address)).await;
 
     let mut config = through(&format!("http://pu:pp@{proxy}"));
@@ -100,7 +100,7 @@ async fn an_https_target_is_reached_through_a_tunnel() {
     client(&config).send(post("https://hooks.example.org/in".to_owned())).await.unwrap();
     assert_eq!(target.last().header("proxy-authorization"), None);
     assert_eq!(
-        told.recv().await.unwrap(),
+        connect_requests.recv().await.unwrap(),
         [
             "CONNECT hooks.example.org:443 HTTP/1.1",
             "Host: hooks.example.org:443",
@@ -113,8 +113,8 @@ async fn an_https_target_is_reached_through_a_tunnel() {
 }
 
 #[tokio::test]
-async fn a_refused_tunnel_has_sent_nothing() {
-    let (proxy, _told) = connect_proxy("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n", None).await;
+async fn a_refused_tunnel_is_reported_as_not_sent() {
+    let (proxy, _connect_requests) = connect_proxy("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n", None).await;
     let config = via(through(&format!("http://{proxy}")));
     let error = client(&config).send(post("https://hooks.example.org/in".to_owned())).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Proxy, false));
@@ -132,7 +132,7 @@ async fn a_proxy_may_itself_speak_tls() {
 }
 
 #[tokio::test]
-async fn a_dead_proxy_has_sent_nothing() {
+async fn a_failed_proxy_connect_is_reported_as_not_sent() {
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let config = via(through(&format!("http://{closed}")));
     let error = client(&config).send(post("http://hooks.example.org/in".to_owned())).await.unwrap_err();

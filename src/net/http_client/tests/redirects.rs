@@ -108,7 +108,7 @@ async fn a_loop_ends_after_ten_requests() {
 }
 
 #[tokio::test]
-async fn a_failure_after_a_redirect_is_not_taken_for_unsent() {
+async fn a_failure_after_a_redirect_is_reported_as_possibly_sent() {
     let server = Server::start(|_| Answer::status(307).header("location", "ftp://elsewhere/")).await;
     let error = client(&plain()).send(post(server.url("/"))).await.unwrap_err();
     assert!(error.sent);

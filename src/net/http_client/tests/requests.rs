@@ -85,7 +85,7 @@ async fn a_slow_answer_is_a_timeout_after_sending() {
 }
 
 #[tokio::test]
-async fn a_refused_connection_has_sent_nothing() {
+async fn a_refused_connection_is_reported_as_not_sent() {
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let options = options();
     let client = Client::new(&plain(), "test", &options).unwrap();
@@ -98,7 +98,7 @@ async fn a_refused_connection_has_sent_nothing() {
 }
 
 #[tokio::test]
-async fn an_unusable_url_has_sent_nothing() {
+async fn an_invalid_url_is_reported_as_not_sent() {
     let error = client(&plain()).send(post("gopher://h/secret".to_owned())).await.unwrap_err();
     assert_eq!((error.kind, error.sent), (ErrorKind::Url, false));
     assert_eq!(error.to_string(), "Post \"<redacted>\": unsupported protocol scheme \"gopher\"");

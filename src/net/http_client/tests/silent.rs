@@ -65,7 +65,7 @@ async fn a_receiver_whose_packets_vanish_is_given_up_after_five_seconds() {
 }
 
 #[tokio::test]
-async fn a_shorter_timeout_of_the_request_holds() {
+async fn a_request_timeout_below_the_connect_limit_ends_connecting() {
     let receiver = Blackhole::new().await;
     tokio::time::pause();
     let request = post(format!("http://{}/", receiver.address));
@@ -83,7 +83,7 @@ async fn a_receiver_that_is_silent_in_the_tls_handshake_is_given_up() {
 }
 
 #[tokio::test]
-async fn a_silent_proxy_is_named() {
+async fn the_timeout_error_names_a_proxy_that_does_not_answer() {
     for scheme in ["http", "socks5"] {
         let proxy = silent_server().await;
         let config = HttpConfig { proxy: through(&format!("{scheme}://{proxy}")), ..plain() };

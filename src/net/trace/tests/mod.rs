@@ -95,7 +95,7 @@ fn tracer(clock: &Clock) -> Tracer {
 }
 
 /// Returns the context of a span in another process.
-pub(crate) fn foreign(sampled: bool) -> Context {
+pub(crate) fn remote_context(sampled: bool) -> Context {
     Context { trace: [7; 16], span: [8; 8], sampled, state: None }
 }
 
@@ -135,7 +135,7 @@ async fn nothing_is_recorded_by_default() {
         assert!(tracer.root("root", clock.now()).is_none());
         assert!(tracer.child_of(None, "part").is_none());
         assert!(tracer.call("call").is_none());
-        let request = http::Request::builder().header("traceparent", injected(&foreign(true))).body(()).unwrap();
+        let request = http::Request::builder().header("traceparent", injected(&remote_context(true))).body(()).unwrap();
         assert!(tracer.incoming(&request, || None).is_none());
         assert!(tracer.root("root", clock.now()).enter(async { super::child("child").is_none() }).await);
     }
@@ -155,10 +155,10 @@ async fn fraction_zero_records_only_traces_that_the_caller_sampled() {
         request
     };
     assert!(tracer.incoming(&request(None), || None).is_none());
-    let unsampled = tracer.incoming(&request(Some(foreign(false))), || None);
+    let unsampled = tracer.incoming(&request(Some(remote_context(false))), || None);
     assert!(!unsampled.is_none() && !unsampled.is_recording());
 
-    drop(tracer.incoming(&request(Some(foreign(true))), || Some("/api/v2/alerts")));
+    drop(tracer.incoming(&request(Some(remote_context(true))), || Some("/api/v2/alerts")));
     let [recorded] = recorder.take().try_into().unwrap();
     assert_eq!((recorded.name.as_str(), recorded.kind), ("GET /api/v2/alerts", 2));
     assert_eq!(

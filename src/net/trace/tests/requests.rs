@@ -3,7 +3,7 @@
 use http::{Method, Request};
 use http_body_util::Full;
 
-use super::{RecordedSpan, Recorder, foreign, recording_tracer};
+use super::{RecordedSpan, Recorder, recording_tracer, remote_context};
 use crate::{
     base::clock::Clock,
     net::{
@@ -42,7 +42,7 @@ fn request(method: Method, path: &str, parent: Option<&Context>, body: &'static 
 async fn a_request_continues_the_callers_trace_with_child_spans() {
     let (server, recorder) = server(0.0);
     let alerts = r#"[{"labels":{"alertname":"a"}},{"labels":{"alertname":"b"}}]"#;
-    let parent = Context { state: Some("vendor=1".into()), ..foreign(true) };
+    let parent = Context { state: Some("vendor=1".into()), ..remote_context(true) };
     let answer = server.answer(request(Method::POST, "/api/v2/alerts", Some(&parent), alerts)).await;
     assert_eq!(answer.status(), 200);
 
@@ -71,9 +71,9 @@ async fn a_request_continues_the_callers_trace_with_child_spans() {
 }
 
 #[tokio::test]
-async fn what_a_sender_does_not_record_is_not_recorded_here() {
+async fn a_request_with_an_unsampled_parent_is_not_recorded() {
     let (server, recorder) = server(1.0);
-    server.answer(request(Method::GET, "/-/healthy", Some(&foreign(false)), "")).await;
+    server.answer(request(Method::GET, "/-/healthy", Some(&remote_context(false)), "")).await;
     assert!(recorder.take().is_empty());
 
     server.answer(request(Method::GET, "/-/healthy", None, "")).await;
@@ -81,7 +81,7 @@ async fn what_a_sender_does_not_record_is_not_recorded_here() {
 }
 
 #[tokio::test]
-async fn a_refused_request_says_why_and_an_unknown_path_makes_no_names() {
+async fn a_refused_request_records_its_error_and_an_unknown_path_is_not_a_span_name() {
     let (server, recorder) = server(1.0);
     server.answer(request(Method::POST, "/api/v2/alerts", None, "no json")).await;
     let [handler, refused] = recorder.take().try_into().unwrap();

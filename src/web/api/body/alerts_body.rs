@@ -112,7 +112,7 @@ impl<'a> List<'a> {
                 self.element(reader, index)
             }),
             kind => {
-                self.type_error = Some(cannot(kind, "Go value of type models.PostableAlerts"));
+                self.type_error = Some(unmarshal_error(kind, "Go value of type models.PostableAlerts"));
                 reader.skip()
             }
         }
@@ -132,7 +132,7 @@ impl<'a> List<'a> {
                 return reader.skip();
             }
             kind => {
-                self.type_error = Some(cannot(kind, ELEMENT));
+                self.type_error = Some(unmarshal_error(kind, ELEMENT));
                 return reader.skip();
             }
         }
@@ -157,7 +157,7 @@ impl<'a> List<'a> {
 const ELEMENT: &str = "Go value of type struct { Annotations models.LabelSet \"json:\\\"annotations,omitempty\\\"\"; \
     EndsAt strfmt.DateTime \"json:\\\"endsAt,omitempty\\\"\"; StartsAt strfmt.DateTime \"json:\\\"startsAt,omitempty\\\"\" }";
 
-pub fn cannot(kind: Kind, into: &str) -> String {
+pub fn unmarshal_error(kind: Kind, into: &str) -> String {
     format!("json: cannot unmarshal {} into {into}", kind.name())
 }
 
@@ -181,26 +181,30 @@ impl<'a> Element<'a> {
 
         let draft = &mut self.draft;
         match *field {
-            "labels" => keep(&mut self.labels_error, read_map(reader, "Alert.labels", &mut draft.labels)?),
+            "labels" => keep_first_error(&mut self.labels_error, read_map(reader, "Alert.labels", &mut draft.labels)?),
             "annotations" => {
                 let mut pairs = Some(std::mem::take(&mut draft.annotations));
-                keep(&mut self.times_error, read_map(reader, ".annotations", &mut pairs)?);
+                keep_first_error(&mut self.times_error, read_map(reader, ".annotations", &mut pairs)?);
                 draft.annotations = pairs.unwrap_or_default();
             }
-            "startsAt" => {
-                keep(&mut self.times_error, read_zoned_time(reader, &mut draft.starts_at, &mut draft.zones.start)?)
-            }
-            "endsAt" => keep(&mut self.times_error, read_zoned_time(reader, &mut draft.ends_at, &mut draft.zones.end)?),
+            "startsAt" => keep_first_error(
+                &mut self.times_error,
+                read_zoned_time(reader, &mut draft.starts_at, &mut draft.zones.start)?,
+            ),
+            "endsAt" => keep_first_error(
+                &mut self.times_error,
+                read_zoned_time(reader, &mut draft.ends_at, &mut draft.zones.end)?,
+            ),
             "status" if reader.kind()? == Kind::String => draft.says_resolved = reader.string()? == "resolved",
             "status" => reader.skip()?,
-            _ => keep(&mut self.labels_error, read_url(reader, &mut draft.generator_url)?),
+            _ => keep_first_error(&mut self.labels_error, read_url(reader, &mut draft.generator_url)?),
         }
         Ok(())
     }
 }
 
 /// Stores the error of `result` in `error`, unless that already holds one.
-pub fn keep(error: &mut Option<String>, result: Result<(), String>) {
+pub fn keep_first_error(error: &mut Option<String>, result: Result<(), String>) {
     if let Err(message) = result {
         error.get_or_insert(message);
     }
@@ -212,7 +216,7 @@ pub type Typed<T> = Result<Result<T, String>, SyntaxError>;
 
 /// Reads a JSON object of strings into `map`. As in Go, the pairs are added to those of an earlier occurrence of the
 /// same key, and null clears `map`. `field_path` names the field in errors.
-pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs<'a>>) -> Typed<()> {
+pub fn read_map<'a>(reader: &mut Reader<'a>, field_path: &str, map: &mut Option<Pairs<'a>>) -> Typed<()> {
     match reader.kind()? {
         Kind::Null => {
             *map = None;
@@ -231,7 +235,10 @@ pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs
                     kind => {
                         if result.is_ok() {
                             let pointer = name.replace('~', "~0").replace('/', "~1");
-                            result = Err(cannot(kind, &format!("Go struct field {place}.{pointer} of type string")));
+                            result = Err(unmarshal_error(
+                                kind,
+                                &format!("Go struct field {field_path}.{pointer} of type string"),
+                            ));
                         }
                         return reader.skip();
                     }
@@ -244,7 +251,7 @@ pub fn read_map<'a>(reader: &mut Reader<'a>, place: &str, map: &mut Option<Pairs
         }
         kind => {
             reader.skip()?;
-            Ok(Err(cannot(kind, &format!("Go struct field {place} of type models.LabelSet"))))
+            Ok(Err(unmarshal_error(kind, &format!("Go struct field {field_path} of type models.LabelSet"))))
         }
     }
 }
@@ -267,7 +274,7 @@ fn read_zoned_time(reader: &mut Reader<'_>, time: &mut Option<Time>, zone: &mut 
         Kind::Null => reader.skip().map(Ok),
         kind => {
             reader.skip()?;
-            Ok(Err(cannot(kind, "Go value of type string")))
+            Ok(Err(unmarshal_error(kind, "Go value of type string")))
         }
     }
 }
@@ -281,7 +288,7 @@ fn read_url<'a>(reader: &mut Reader<'a>, url: &mut Cow<'a, str>) -> Typed<()> {
         Kind::Null => reader.skip().map(Ok),
         kind => {
             reader.skip()?;
-            Ok(Err(cannot(kind, "Go value of type string")))
+            Ok(Err(unmarshal_error(kind, "Go value of type string")))
         }
     }
 }
@@ -337,7 +344,7 @@ impl<'a> Draft<'a> {
             annotations,
             generator_url: self.generator_url,
             starts_at: starts_at.or(ends_at).unwrap_or(now),
-            ends_at: ends_at.unwrap_or_else(|| latest_sum(now, resolve_timeout)),
+            ends_at: ends_at.unwrap_or_else(|| saturating_sum(now, resolve_timeout)),
             timeout: ends_at.is_none(),
             start_given: starts_at.is_some(),
             zones: Zones { start: if starts_at.is_some() { self.zones.start } else { end }, end },
@@ -345,7 +352,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-fn latest_sum(now: Time, duration: Duration) -> Time {
+fn saturating_sum(now: Time, duration: Duration) -> Time {
     now.checked_add_signed(delta(duration)).unwrap_or(DateTime::<chrono::Utc>::MAX_UTC)
 }
 

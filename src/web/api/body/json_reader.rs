@@ -201,16 +201,16 @@ impl<'a> Reader<'a> {
             return character;
         }
 
-        let place = self.at;
-        if self.rest_from(place).starts_with(b"\\u") {
+        let start = self.at;
+        if self.rest_from(start).starts_with(b"\\u") {
             self.at += 1;
-            let pair = self.hex_unit(place).ok().and_then(|low| char::decode_utf16([unit, low]).next()?.ok());
+            let pair = self.hex_unit(start).ok().and_then(|low| char::decode_utf16([unit, low]).next()?.ok());
             if let Some(character) = pair {
                 return character;
             }
         }
 
-        self.at = place;
+        self.at = start;
         char::REPLACEMENT_CHARACTER
     }
 

@@ -19,12 +19,12 @@ use crate::base::metrics::Metrics;
 
 /// The amount by which the limit for all bodies exceeds the limit for one. It keeps one body of the maximum size from
 /// blocking the small ones of Prometheus.
-const OTHERS_BYTES: usize = 16 << 20;
+const HEADROOM_BYTES: usize = 16 << 20;
 
 /// The time limit for receiving a request body. Prometheus itself gives up after 10 s.
 pub const BODY_TIME: Duration = Duration::from_secs(60);
 /// The number of body bytes that one permit of the semaphore stands for.
-const PIECE_BYTES: usize = 16 << 10;
+const PERMIT_BYTES: usize = 16 << 10;
 /// The maximum memory that is reserved on the strength of `Content-Length` alone, before the bytes have arrived.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
@@ -32,7 +32,7 @@ const RESERVED_BYTES_MAX: usize = 1 << 20;
 #[derive(Debug)]
 pub(super) struct BodyBudget {
     body_bytes_max: usize,
-    pieces: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     too_large: IntCounter,
     too_many: IntCounter,
     too_slow: IntCounter,
@@ -48,7 +48,7 @@ impl BodyBudget {
     pub fn new(body_bytes_max: usize, metrics: &Metrics) -> Self {
         BodyBudget {
             body_bytes_max,
-            pieces: Arc::new(Semaphore::new(body_bytes_max.saturating_add(OTHERS_BYTES) / PIECE_BYTES)),
+            permits: Arc::new(Semaphore::new(body_bytes_max.saturating_add(HEADROOM_BYTES) / PERMIT_BYTES)),
             too_large: metrics.http_limit_reached_total.with_label_values(&["body_size"]),
             too_many: metrics.http_limit_reached_total.with_label_values(&["bodies_size"]),
             too_slow: metrics.http_limit_reached_total.with_label_values(&["body_time"]),
@@ -112,12 +112,12 @@ impl BodyBudget {
 
     fn grow(&self, share: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> Result<(), Fault> {
         let held = share.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-        let missing = (bytes / PIECE_BYTES).saturating_sub(held);
+        let missing = (bytes / PERMIT_BYTES).saturating_sub(held);
         if missing == 0 {
             return Ok(());
         }
 
-        let more = u32::try_from(missing).ok().and_then(|n| Arc::clone(&self.pieces).try_acquire_many_owned(n).ok());
+        let more = u32::try_from(missing).ok().and_then(|n| Arc::clone(&self.permits).try_acquire_many_owned(n).ok());
         let Some(more) = more else {
             self.too_many.inc();
             return Err(Fault::new(503, "too many large request bodies at once, try again later"));
@@ -168,7 +168,7 @@ mod tests {
             panic!("it was read")
         };
         assert_eq!(fault.answer().status(), 408);
-        assert_eq!(budget.pieces.available_permits(), (48 << 20) / PIECE_BYTES);
+        assert_eq!(budget.permits.available_permits(), (48 << 20) / PERMIT_BYTES);
         assert_eq!(metrics.http_limit_reached_total.with_label_values(&["body_time"]).get(), 1);
     }
 }

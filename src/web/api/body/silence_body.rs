@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::{
-    alerts_body::{Pairs, Typed, cannot, keep, read_map, read_time},
+    alerts_body::{Pairs, Typed, keep_first_error, read_map, read_time, unmarshal_error},
     json_reader::{Kind, Reader, SyntaxError},
 };
 use crate::{alert::matcher::MatchOp, base::clock::Time, web::api::answer::Fault};
@@ -70,7 +70,7 @@ impl<'a> Draft<'a> {
             Kind::Object => reader.object(|reader, name| self.field(reader, &name)),
             kind => {
                 self.id_error =
-                    Some(cannot(kind, "Go value of type struct { ID string \"json:\\\"id,omitempty\\\"\" }"));
+                    Some(unmarshal_error(kind, "Go value of type struct { ID string \"json:\\\"id,omitempty\\\"\" }"));
                 reader.skip()
             }
         }
@@ -79,15 +79,19 @@ impl<'a> Draft<'a> {
     fn field(&mut self, reader: &mut Reader<'a>, name: &str) -> Result<(), SyntaxError> {
         let known = ["id", "comment", "createdBy", "startsAt", "endsAt", "matchers", "annotations"];
         match known.into_iter().find(|known| name.eq_ignore_ascii_case(known)) {
-            Some("id") => keep(&mut self.id_error, read_string(reader, ".id", &mut self.id)?),
-            Some("comment") => keep(&mut self.error, read_string(reader, "Silence.comment", &mut self.comment)?),
-            Some("createdBy") => keep(&mut self.error, read_string(reader, "Silence.createdBy", &mut self.created_by)?),
-            Some("startsAt") => keep(&mut self.error, read_time(reader, &mut self.starts_at)?),
-            Some("endsAt") => keep(&mut self.error, read_time(reader, &mut self.ends_at)?),
-            Some("annotations") => {
-                keep(&mut self.error, read_map(reader, "Silence.annotations", &mut self.annotations)?)
+            Some("id") => keep_first_error(&mut self.id_error, read_string(reader, ".id", &mut self.id)?),
+            Some("comment") => {
+                keep_first_error(&mut self.error, read_string(reader, "Silence.comment", &mut self.comment)?)
             }
-            Some("matchers") => keep(&mut self.error, read_matchers(reader, &mut self.matchers)?),
+            Some("createdBy") => {
+                keep_first_error(&mut self.error, read_string(reader, "Silence.createdBy", &mut self.created_by)?)
+            }
+            Some("startsAt") => keep_first_error(&mut self.error, read_time(reader, &mut self.starts_at)?),
+            Some("endsAt") => keep_first_error(&mut self.error, read_time(reader, &mut self.ends_at)?),
+            Some("annotations") => {
+                keep_first_error(&mut self.error, read_map(reader, "Silence.annotations", &mut self.annotations)?)
+            }
+            Some("matchers") => keep_first_error(&mut self.error, read_matchers(reader, &mut self.matchers)?),
             _ => reader.skip()?,
         }
         Ok(())
@@ -127,13 +131,13 @@ impl<'a> MatcherDraft<'a> {
         error: &mut Option<String>,
     ) -> Result<(), SyntaxError> {
         let known = ["name", "value", "isRegex", "isEqual"].into_iter().find(|known| name.eq_ignore_ascii_case(known));
-        let place = format!("Silence.matchers.{index}.{}", known.unwrap_or_default());
+        let field_path = format!("Silence.matchers.{index}.{}", known.unwrap_or_default());
 
         match known {
-            Some("name") => keep(error, read_string(reader, &place, &mut self.name)?),
-            Some("value") => keep(error, read_string(reader, &place, &mut self.value)?),
-            Some("isRegex") => keep(error, read_bool(reader, &place, &mut self.is_regex)?),
-            Some("isEqual") => keep(error, read_bool(reader, &place, &mut self.is_equal)?),
+            Some("name") => keep_first_error(error, read_string(reader, &field_path, &mut self.name)?),
+            Some("value") => keep_first_error(error, read_string(reader, &field_path, &mut self.value)?),
+            Some("isRegex") => keep_first_error(error, read_bool(reader, &field_path, &mut self.is_regex)?),
+            Some("isEqual") => keep_first_error(error, read_bool(reader, &field_path, &mut self.is_equal)?),
             _ => reader.skip()?,
         }
         Ok(())
@@ -166,7 +170,9 @@ fn read_matchers<'a>(reader: &mut Reader<'a>, into: &mut Option<Vec<Option<Match
                 reader.skip()
             }
             kind => {
-                error.get_or_insert_with(|| cannot(kind, &format!("Silence.matchers.{index} of type models.Matcher")));
+                error.get_or_insert_with(|| {
+                    unmarshal_error(kind, &format!("Silence.matchers.{index} of type models.Matcher"))
+                });
                 reader.skip()
             }
         })?,
@@ -176,7 +182,7 @@ fn read_matchers<'a>(reader: &mut Reader<'a>, into: &mut Option<Vec<Option<Match
         }
         kind => {
             reader.skip()?;
-            return Ok(Err(cannot(kind, "Go struct field Silence.matchers of type models.Matchers")));
+            return Ok(Err(unmarshal_error(kind, "Go struct field Silence.matchers of type models.Matchers")));
         }
     }
 
@@ -184,7 +190,7 @@ fn read_matchers<'a>(reader: &mut Reader<'a>, into: &mut Option<Vec<Option<Match
     Ok(error.map_or(Ok(()), Err))
 }
 
-fn read_string<'a>(reader: &mut Reader<'a>, place: &str, into: &mut Option<Cow<'a, str>>) -> Typed<()> {
+fn read_string<'a>(reader: &mut Reader<'a>, field_path: &str, into: &mut Option<Cow<'a, str>>) -> Typed<()> {
     match reader.kind()? {
         Kind::String => *into = Some(reader.string()?),
         Kind::Null => {
@@ -193,13 +199,13 @@ fn read_string<'a>(reader: &mut Reader<'a>, place: &str, into: &mut Option<Cow<'
         }
         kind => {
             reader.skip()?;
-            return Ok(Err(cannot(kind, &format!("Go struct field {place} of type string"))));
+            return Ok(Err(unmarshal_error(kind, &format!("Go struct field {field_path} of type string"))));
         }
     }
     Ok(Ok(()))
 }
 
-fn read_bool(reader: &mut Reader<'_>, place: &str, into: &mut Option<bool>) -> Typed<()> {
+fn read_bool(reader: &mut Reader<'_>, field_path: &str, into: &mut Option<bool>) -> Typed<()> {
     match reader.kind()? {
         Kind::Bool => *into = Some(reader.bool()?),
         Kind::Null => {
@@ -208,7 +214,7 @@ fn read_bool(reader: &mut Reader<'_>, place: &str, into: &mut Option<bool>) -> T
         }
         kind => {
             reader.skip()?;
-            return Ok(Err(cannot(kind, &format!("Go struct field {place} of type bool"))));
+            return Ok(Err(unmarshal_error(kind, &format!("Go struct field {field_path} of type bool"))));
         }
     }
     Ok(Ok(()))

@@ -128,14 +128,14 @@ pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member
 
     let alerts = count(members.len(), "alert fires", "alerts fire");
     let title = html!("{}{}, {}. Nothing else{}.", alerts, serious, state, scope(&writer.cx, layout, writer.query));
-    verdict(" q", Icon("silenced", "suppressed"), title, &grounds(writer, layout, writer.snapshot.last_update))
+    verdict(" q", Icon("silenced", "suppressed"), title, &freshness_note(writer, layout, writer.snapshot.last_update))
 }
 
 /// The headline of a list without alerts, or of a wall screen that has only heartbeats.
 pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
     let except = if writer.snapshot.alerts.is_empty() { "" } else { ", except heartbeats" };
     let title = format!("Nothing is firing{}{except}.", scope(&writer.cx, layout, writer.query));
-    let body = grounds(writer, layout, last_received_at);
+    let body = freshness_note(writer, layout, last_received_at);
 
     if doubt::reason(&writer.cx, layout).is_some() {
         return verdict(" w", Icon("half", "warn"), title, &body);
@@ -156,7 +156,7 @@ pub fn filtered_wall(writer: &RowWriter<'_>, layout: &Layout, last_received_at: 
 
     let items = (0..writer.query.filter.items.len()).filter_map(|index| unmatched(writer, index).meant);
     let meant = html::join(items.map(|(label, n)| html!("<p>Did you mean {} ({})?</p>", label, n)), "");
-    let body = html!("{}{}{}", none_yet, grounds(writer, layout, last_received_at), meant);
+    let body = html!("{}{}{}", none_yet, freshness_note(writer, layout, last_received_at), meant);
 
     if is_doubtful {
         return verdict(" w", Icon("half", "warn"), title, &body);
@@ -228,7 +228,7 @@ fn doubt_line(writer: &RowWriter<'_>, layout: &Layout) -> Option<Html> {
 
 /// Returns the lines that say how far an empty list can be trusted: whether this node may lack alerts, and when it last
 /// received one.
-fn grounds(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
+fn freshness_note(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
     let time = &writer.request.time;
     let doubt = doubt_line(writer, layout);
     let received = last_received_at
@@ -273,7 +273,7 @@ fn nothing_matches(writer: &RowWriter<'_>) -> Html {
         receiver,
         states,
         total: count(snapshot.alerts.len(), "alert", "alerts"),
-        unfiltered: request.to("alerts").done(),
+        unfiltered: request.to("alerts").build(),
     })
 }
 
@@ -295,12 +295,12 @@ fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
     }
 
     let href = writer.query.without_filter(writer.request, index);
-    Unmatched { shown, without: Some((href, number(others.len()))), meant: meant(writer, index, &others) }
+    Unmatched { shown, without: Some((href, number(others.len()))), meant: typo_correction(writer, index, &others) }
 }
 
 /// Suggests a correction of the filter's term at `index`, as a link and its number of alerts. `alerts` are those that
 /// the other terms match.
-fn meant(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
+fn typo_correction(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
     let items = &writer.query.filter.items;
     let (_, Item::Matcher(typed)) = &items[index] else { return None };
     if typed.op() != MatchOp::Equal {
@@ -313,7 +313,7 @@ fn meant(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option
 
     let mut filters: Vec<&str> = items.iter().map(|(text, _)| text.as_str()).collect();
     filters[index] = &instead;
-    let href = filters.iter().fold(writer.request.to("alerts"), |to, filter| to.with("filter", filter)).done();
+    let href = filters.iter().fold(writer.request.to("alerts"), |to, filter| to.with("filter", filter)).build();
 
     let matching = alerts.iter().filter(|alert| alert.labels().get(name) == Some(value)).count();
     Some((Html::of(LabelLink { name, value, href: &href }), number(matching)))
@@ -336,7 +336,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_typing_mistake_is_near_and_another_word_is_not() {
+    fn a_typo_has_a_small_edit_distance_and_another_word_a_large_one() {
         assert_eq!(["wbe", "webb", "web", "mail"].map(|text| distance(text, "web")), [1, 1, 0, 4]);
         assert_eq!((distance("", "abc"), distance("ü", "u")), (3, 1));
     }

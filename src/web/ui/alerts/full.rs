@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_names_the_flag_and_the_largest_name_as_text_for_five_minutes() {
+    fn the_headline_names_the_flag_and_the_largest_alert_name_for_five_minutes() {
         let at = Time::UNIX_EPOCH;
         let usage = Usage { bytes: 0, limit: 64 << 20, full_at: Some(at), largest: Some("<Storm>".to_owned()) };
 

@@ -26,7 +26,7 @@ use crate::{
                 list_query::{ListQuery, View},
                 rows::{Line, beyond_rows},
                 texts::RowText,
-                title::{self, Title},
+                title::{self, LabelChooser},
                 writer::RowWriter,
             },
             request::PageRequest,
@@ -162,10 +162,10 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
         moved.sort();
     }
 
-    let heads = Title::among_groups(page.iter());
-    let listed = page.iter().map(|listed| group(writer, shown, listed, &heads, true));
+    let head_chooser = LabelChooser::among_groups(page.iter());
+    let listed = page.iter().map(|listed| group(writer, shown, listed, &head_chooser, true));
     LiveList {
-        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, &heads, false))).collect(),
+        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, &head_chooser, false))).collect(),
         size: page.main.size("group", "groups"),
         more_suppressed: page.more_suppressed(),
         ..LiveList::default()
@@ -176,7 +176,7 @@ fn group(
     writer: &RowWriter<'_>,
     shown: &Shown,
     group: &ListGroup<'_>,
-    heads: &Title<'_>,
+    head_chooser: &LabelChooser<'_>,
     is_listed: bool,
 ) -> LiveGroup {
     let members = group.members.iter().copied().filter(|member| shown.alerts.contains(&member.id())).collect();
@@ -187,7 +187,7 @@ fn group(
     let described = if is_of_rows { &rows } else { group };
     let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
     let head = first.map(|first| LiveHead {
-        line: writer.head(described, *first, heads),
+        line: writer.head(described, *first, head_chooser),
         is_firing: first.is_firing(),
         since: writer.request.time.short(title::since(*first, &described.members)),
         beyond: beyond_rows(group.members.len() - rows.members.len()),

@@ -28,7 +28,7 @@ use super::{
         list_query::{ListQuery, Sort, SortKey, View},
         rows::{GroupView, RowView},
         texts::RowText,
-        title::Title,
+        title::LabelChooser,
         writer::RowWriter,
     },
     response::{plain, render},
@@ -177,12 +177,12 @@ pub fn page(
         overview,
         bar: filter_bar(cx, &query),
         notes,
-        next: list.next.as_ref().map(|key| query.here(request).with("after", &key.text()).done()),
+        next: list.next.as_ref().map(|key| query.here(request).with("after", &key.text()).build()),
         list,
-        first: query.after.is_some().then(|| query.here(request).done()),
+        first: query.after.is_some().then(|| query.here(request).build()),
         view_url: query.on_wall(request, false),
         external_url,
-        live: live.done(),
+        live: live.build(),
         is_wall: query.is_wall,
         has_only_heartbeats: matching.len() <= SHORT_LIST_MAX
             && empty_lists::is_quiet(&query, &matching)
@@ -207,7 +207,7 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 
     group.sort();
     let writer = RowWriter::new(cx, dispatcher, &query);
-    let group = writer.group(&group, true, folding::FEW, &Title::of(&group));
+    let group = writer.group(&group, true, folding::FEW, &LabelChooser::of(&group));
     render(StatusCode::OK, &RowsFragment { group })
 }
 
@@ -230,9 +230,9 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
         receivers: Receivers::of(cx.config, request, filter.receiver.as_ref().map_or("", |(text, _)| text)),
         kept,
         views: views.into_iter().map(|(name, view)| (name, query.in_view(request, view), query.view == view)).collect(),
-        silence: (offers_silence && no_silence.is_none()).then(|| silence.done()),
+        silence: (offers_silence && no_silence.is_none()).then(|| silence.build()),
         no_silence,
-        suggest: query.fragment(request, "ui/suggest").done(),
+        suggest: query.fragment(request, "ui/suggest").build(),
         custom: (query.view == View::Custom).then(|| query.group_by.join(",")),
     }
 }
@@ -260,12 +260,12 @@ fn open_groups(query: &ListQuery, page: &GroupPage<'_>) -> Vec<bool> {
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;
 
     let mut are_open = Vec::new();
-    let mut room = CRITICAL_ROWS_MAX;
+    let mut rows_left = CRITICAL_ROWS_MAX;
     for group in &page.main.items {
         let is_critical = |member: &Member<'_>| member.alert.severity.is_critical();
-        let fits = (2..=room).contains(&group.members.len()) && group.members.iter().all(is_critical);
+        let fits = (2..=rows_left).contains(&group.members.len()) && group.members.iter().all(is_critical);
         if fits {
-            room -= group.members.len();
+            rows_left -= group.members.len();
         }
 
         // Somebody who has just acknowledged a single alert of this group had the group open, so it stays open on the
@@ -283,12 +283,12 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     let snapshot = writer.snapshot;
     let page = GroupPage::of(query, grouping::groups(query, snapshot, matching));
     let mut list = List::default();
-    let heads = Title::among_groups(page.iter());
+    let head_chooser = LabelChooser::among_groups(page.iter());
 
     let are_open = open_groups(query, &page);
     let plan = folding::plan(query, &page.main.items, &are_open);
     for ((group, is_open), few) in page.main.items.iter().zip(are_open).zip(plan) {
-        list.groups.push(writer.group(group, is_open, few, &heads));
+        list.groups.push(writer.group(group, is_open, few, &head_chooser));
     }
 
     let section = &page.suppressed;
@@ -296,7 +296,7 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
         groups: section
             .items
             .iter()
-            .map(|group| writer.group(group, query.open.contains(&group.id), folding::FEW, &heads))
+            .map(|group| writer.group(group, query.open.contains(&group.id), folding::FEW, &head_chooser))
             .collect(),
         more: section.next.is_some().then(|| {
             let states = [AlertState::Silenced, AlertState::Inhibited, AlertState::Muted];
@@ -322,11 +322,11 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
         return List::default();
     }
 
-    let title = Title::among(&page.items);
+    let chooser = LabelChooser::among(&page.items);
     let rows = page.items.iter().map(|member| {
-        let mut row = writer.row(member.alert, member.group, member.state(), &title);
+        let mut row = writer.row(member.alert, member.group, member.state(), &chooser);
         let text = RowText::of(member.alert.labels(), &member.alert.entry.lock().annotations);
-        let (labels, more) = title.fitting(member.alert.labels(), &text, TABLE_LABELS_WIDTH);
+        let (labels, more) = chooser.fitting(member.alert.labels(), &text, TABLE_LABELS_WIDTH);
         row.line.more_labels = more;
         row.line.labels =
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();

@@ -56,7 +56,7 @@ pub struct Tile {
     /// The number of the tile's alerts, including those whose line is not rendered.
     pub total: usize,
     /// The tile's position on the screen.
-    place: usize,
+    position: usize,
     /// The rank of the most severe alert that neither a line nor the title names, if there is one.
     unnamed: Option<Rank>,
 }
@@ -119,7 +119,7 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wal
     });
 
     // The fewer the tiles, the wider they are, and a wide tile has several columns of lines.
-    let room = match parts.len() {
+    let lines_per_tile = match parts.len() {
         0..=1 => 36,
         2..=3 => 12,
         4..=6 => 5,
@@ -127,11 +127,12 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wal
         _ => 1,
     };
 
-    let places = by_need(&parts);
-    let sent = places.iter().take(SENT_MAX);
-    let mut tiles: Vec<Tile> = sent.map(|&place| tile(grouping, &parts[place], place, cx.snapshot.now)).collect();
+    let positions = by_need(&parts);
+    let sent = positions.iter().take(SENT_MAX);
+    let mut tiles: Vec<Tile> =
+        sent.map(|&position| tile(grouping, &parts[position], position, cx.snapshot.now)).collect();
 
-    let unsent = places.get(SENT_MAX).map(|&place| rank(parts[place][0]));
+    let unsent = positions.get(SENT_MAX).map(|&position| rank(parts[position][0]));
     if let Some(worst) = tiles.iter().filter_map(|tile| tile.unnamed).chain(unsent).min() {
         tiles.retain_mut(|tile| {
             tile.lines.retain(|line| line.rank <= worst);
@@ -139,8 +140,8 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wal
         });
     }
 
-    let urgent = give_turns(&mut tiles, room);
-    tiles.sort_by_key(|tile| tile.place);
+    let urgent = give_turns(&mut tiles, lines_per_tile);
+    tiles.sort_by_key(|tile| tile.position);
     Wall { tiles, urgent, total: firing.len() }
 }
 
@@ -153,21 +154,21 @@ fn rank(member: &Member<'_>) -> Rank {
 fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     let mut tiles_by_name: HashMap<&str, usize> = HashMap::new();
     let mut keys = Vec::new();
-    for (place, members) in parts.iter().enumerate() {
+    for (position, members) in parts.iter().enumerate() {
         let worst = rank(members[0]);
         let names: BTreeSet<&str> = members.iter().copied().take_while(|it| rank(it) == worst).map(subject).collect();
 
         let counts = names.into_iter().map(|name| *tiles_by_name.entry(name).and_modify(|n| *n += 1).or_default());
-        keys.push((worst, counts.min(), place));
+        keys.push((worst, counts.min(), position));
     }
 
     keys.sort_unstable();
-    keys.into_iter().map(|(.., place)| place).collect()
+    keys.into_iter().map(|(.., position)| position).collect()
 }
 
 /// Sets `turn` and `is_shown` of every line, and returns the number of urgent lines. `tiles` must be ordered by
 /// [`by_need`]. `lines_per_tile` limits the visible lines that are not urgent.
-fn give_turns(tiles: &mut [Tile], room: usize) -> usize {
+fn give_turns(tiles: &mut [Tile], lines_per_tile: usize) -> usize {
     let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
     for (tile_index, tile) in tiles.iter_mut().enumerate() {
         lines.extend(tile.lines.iter_mut().enumerate().map(|(index, line)| (tile_index, index, line)));
@@ -176,14 +177,14 @@ fn give_turns(tiles: &mut [Tile], room: usize) -> usize {
 
     let mut has_room = true;
     for (turn, (tile_index, index, line)) in lines.iter_mut().enumerate() {
-        has_room &= line.is_urgent || (*tile_index < USUAL_TILES && *index < room);
+        has_room &= line.is_urgent || (*tile_index < USUAL_TILES && *index < lines_per_tile);
         line.is_shown = has_room;
         line.turn = turn;
     }
     lines.iter().filter(|(.., line)| line.is_urgent).count()
 }
 
-fn tile(grouping: &[String], members: &[&Member<'_>], place: usize, now: Time) -> Tile {
+fn tile(grouping: &[String], members: &[&Member<'_>], position: usize, now: Time) -> Tile {
     let has_name_in_title = grouping.iter().any(|name| name == "alertname");
     let (lines, unnamed) = if has_name_in_title && missing(members[0]).is_none() {
         (lines_by_alert(grouping, members, now), None)
@@ -200,7 +201,7 @@ fn tile(grouping: &[String], members: &[&Member<'_>], place: usize, now: Time) -
         title: title(grouping, members[0].alert.labels()),
         lines,
         total: members.len(),
-        place,
+        position,
         unnamed,
     }
 }
@@ -284,13 +285,13 @@ fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
 /// Groups `members` by `key`. The groups are in the order of their first members.
 fn in_parts<'m, 's, K: Ord>(members: &[&'m Member<'s>], key: impl Fn(&Member<'s>) -> K) -> Vec<Vec<&'m Member<'s>>> {
     let mut parts = Vec::<Vec<_>>::new();
-    let mut places = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     for member in members {
-        let place = *places.entry(key(member)).or_insert(parts.len());
-        if place == parts.len() {
+        let position = *positions.entry(key(member)).or_insert(parts.len());
+        if position == parts.len() {
             parts.push(Vec::new());
         }
-        parts[place].push(*member);
+        parts[position].push(*member);
     }
     parts
 }

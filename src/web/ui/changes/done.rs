@@ -9,7 +9,7 @@ use crate::{
     pipeline::dispatch::Dispatcher,
     state::silence::{self, Silence, SilenceId, Silences, State},
     web::ui::{
-        address::{Address, escaped},
+        address::{UrlBuilder, escaped},
         context::Context,
         html::{Html, Shown, bdi, count, cut, html, listing},
         layout::Done,
@@ -47,32 +47,37 @@ const CHANGES: [(Change, &str); 8] = [
 
 /// Returns the URL of the page that confirms `change` of the silences `ids`. That is the page that the user came from,
 /// or else the silence's page or the list of silences.
-pub fn address(request: &PageRequest, change: Change, ids: &[SilenceId]) -> Address {
-    address_with(request, change, ids, None, ids.iter().map(|id| ("id", id.to_string())))
+pub fn confirmation_url(request: &PageRequest, change: Change, ids: &[SilenceId]) -> UrlBuilder {
+    confirmation_url_with(request, change, ids, None, ids.iter().map(|id| ("id", id.to_string())))
 }
 
 /// Like [`confirmation_url`], but falls back to the Why page of `alert`. A user who acknowledges from a notification
 /// thus lands where the runbook is.
-pub fn address_at_alert(request: &PageRequest, change: Change, ids: &[SilenceId], alert: &ShownAlert) -> Address {
-    address_with(request, change, ids, Some(alert), ids.iter().map(|id| ("id", id.to_string())))
+pub fn confirmation_url_at_alert(
+    request: &PageRequest,
+    change: Change,
+    ids: &[SilenceId],
+    alert: &ShownAlert,
+) -> UrlBuilder {
+    confirmation_url_with(request, change, ids, Some(alert), ids.iter().map(|id| ("id", id.to_string())))
 }
 
 /// Like [`confirmation_url`], for a change that Undo reverses. The URL records the times of `former`, the silences
 /// before the change.
-pub fn undoable_address(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> Address {
+pub fn undoable_confirmation_url(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> UrlBuilder {
     let ids: Vec<SilenceId> = former.iter().map(|old| old.id.clone()).collect();
-    address_with(request, change, &ids, None, former.iter().map(|old| ("was", former::times(old))))
+    confirmation_url_with(request, change, &ids, None, former.iter().map(|old| ("was", former::times(old))))
 }
 
-fn address_with(
+fn confirmation_url_with(
     request: &PageRequest,
     change: Change,
     ids: &[SilenceId],
     alert: Option<&ShownAlert>,
     parameters: impl Iterator<Item = (&'static str, String)>,
-) -> Address {
+) -> UrlBuilder {
     let to = match (&request.back, alert, ids) {
-        (Some(back), ..) => back.address(request.root),
+        (Some(back), ..) => back.url(request.root),
         (None, Some(alert), _) => request.to(&format!("why/{}", alert.entry.fingerprint())),
         (None, None, [id]) => request.to(&format!("silences/{}", escaped(id.as_str()))),
         (None, None, _) => request.to("silences").with("sort", "new"),
@@ -170,7 +175,7 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
     let alerts = count(silenced.len(), "alert", "alerts");
 
     let schedule = all.iter().find_map(|silence| silence.schedule()).map(|(schedule, _)| schedule.describe());
-    let href = cx.request.to(&format!("silences/{}", escaped(first.id.as_str()))).done();
+    let href = cx.request.to(&format!("silences/{}", escaped(first.id.as_str()))).build();
     let silence = html!("<a href=\"{}\">Silence</a>", href);
     let author = bdi(&first.created_by);
     let verb = if change == Change::Edited { "changed" } else { "created" };
@@ -183,7 +188,7 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
             html!("<b>{} {};</b> it begins {}.", silence, verb, from)
         }
         _ if all.iter().all(|silence| silence.acknowledgement().is_some()) => {
-            let list = cx.request.to("alerts").with("state", "acknowledged").done();
+            let list = cx.request.to("alerts").with("state", "acknowledged").build();
             let later = later_ones(cx, first, &silenced);
             html!(
                 "<b>{} acknowledged by {}:</b> no reminders until resolved, for up to 24 h. {} <a \
@@ -223,7 +228,7 @@ fn later_ones(cx: &Context<'_>, silence: &Silence, alerts: &[&ShownAlert]) -> Ht
 
     let to = cx.request.to("silences/acknowledge").with("later", "1");
     let to = alerts.iter().fold(to, |to, alert| to.with("from", &alert.entry.fingerprint().to_string()));
-    html!("Later alerts still notify, unless you add <a href=\"{}\">later ones like them</a>.", to.done())
+    html!("Later alerts still notify, unless you add <a href=\"{}\">later ones like them</a>.", to.build())
 }
 
 fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> Html {
@@ -247,7 +252,7 @@ fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> H
 /// Returns a line that names the `alerts` affected by a change, because their rows may have moved.
 fn subject(cx: &Context<'_>, alerts: &[&ShownAlert]) -> Html {
     if let [alert] = alerts {
-        let href = cx.request.to(&format!("why/{}", alert.entry.fingerprint())).done();
+        let href = cx.request.to(&format!("why/{}", alert.entry.fingerprint())).build();
         return html!("<p><a href=\"{}\">{}</a></p>", href, Shown(&alert_summary(alert.labels())));
     }
 

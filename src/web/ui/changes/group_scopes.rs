@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{
     lines::{Lines, alternatives},
-    selection::{PLACE_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, on_any, value},
+    selection::{LOCATION_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, on_any, value},
 };
 use crate::web::ui::{
     context::Context,
@@ -14,7 +14,7 @@ use crate::web::ui::{
         grouping::{self, ListGroup, Member},
         list_query::ListQuery,
         rows::group_name,
-        title::Title,
+        title::LabelChooser,
     },
     snapshot::ShownAlert,
 };
@@ -70,13 +70,13 @@ impl<'s> GroupScopes<'s> {
         let editor = only.iter().fold(editor, |to, ids| to.with("only", ids));
         let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
             text: format!("{text} ({})", count(*n, "alert", "alerts")),
-            href: editor.clone().with("scope", id).done(),
+            href: editor.clone().with("scope", id).build(),
             ticks: None,
             is_chosen: Some(index) == chosen,
         });
         let scopes = scopes.collect();
 
-        let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &Title::default()));
+        let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &LabelChooser::default()));
         let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
             push_html!(
                 lead,
@@ -131,7 +131,7 @@ fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert])
         let values = Vec::from_iter(alerts.iter().map(|alert| value(alert, name)).collect::<BTreeSet<_>>());
         let gets_line = values.len() <= VALUES_MAX || name == "alertname";
         if gets_line && !whole.0.contains(&alternatives(true, name, &values)) {
-            similar.0.push(alternatives(values.len() == 1 || !PLACE_LABELS.contains(&name), name, &values));
+            similar.0.push(alternatives(values.len() == 1 || !LOCATION_LABELS.contains(&name), name, &values));
             whole.0.push(alternatives(false, name, &values));
         }
     }

@@ -1,7 +1,7 @@
 //! The matchers of the silence editor, each a *line* with a checkbox, and their defaults for a filter.
 
 use crate::{
-    alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, valid_label_name},
+    alert::matcher::{MatchOp, Matcher, ParseMode, PatternBudget, valid_label_name},
     state::silence::{MatcherText, limits_label_names},
     web::ui::{
         address::Pairs,
@@ -92,7 +92,7 @@ impl Line {
     }
 
     /// Compiles the line into a matcher, charging its regex to `budget`. The error is a message for the user.
-    pub fn compile(&self, mode: ParseMode, allowance: &mut Allowance) -> Result<Matcher, Html> {
+    pub fn compile(&self, mode: ParseMode, budget: &mut PatternBudget) -> Result<Matcher, Html> {
         if !valid_label_name(mode, &self.name) {
             return Err(if self.name.is_empty() {
                 html!("A line has no label name.")
@@ -101,7 +101,7 @@ impl Line {
             });
         }
 
-        Matcher::within(allowance, self.op, &self.name, &self.value).map_err(|error| {
+        Matcher::within(budget, self.op, &self.name, &self.value).map_err(|error| {
             let why = unfinished_pattern(&error).unwrap_or_else(|| error.to_string());
             html!("{}: {}", Shown(&self.name), Shown(&why))
         })
@@ -238,7 +238,7 @@ mod tests {
     fn a_quoted_value_matches_only_itself() {
         for value in ["a.b:9100", "x|y", "(a)[b]{c}^$*+?\\", "ü"] {
             let line = Line::new(true, MatchOp::Regex, "n", &quoted(value));
-            let matcher = line.compile(ParseMode::Fallback, &mut Allowance::default()).unwrap();
+            let matcher = line.compile(ParseMode::Fallback, &mut PatternBudget::default()).unwrap();
             assert!(matcher.matches_value(value) && !matcher.matches_value("axb:9100"), "{value}");
         }
     }

@@ -21,7 +21,7 @@ const EXTENSION: TimeDelta = TimeDelta::hours(2);
 pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
     if sight::reaches_unseen(cx, &[id]) {
         let editor = cx.request.to(&format!("silences/{}/edit", escaped(id)));
-        return see_other(&editor.with("extend", "2h").with("back", &cx.request.back_field()).done());
+        return see_other(&editor.with("extend", "2h").with("back", &cx.request.back_field()).build());
     }
 
     let later = |old: &Silence| {
@@ -64,8 +64,8 @@ pub async fn set_times(
 
     let draft = Draft { starts_at: Some(times.starts_at), ends_at: Some(times.ends_at), ..saving::draft_of(&old) };
     match silences.set(draft, &cx.request.user).await {
-        Ok(id) if id == old.id => see_other(&done::undoable_address(cx.request, change, &[old]).done()),
-        Ok(id) => see_other(&done::address(cx.request, change, &[id]).done()),
+        Ok(id) if id == old.id => see_other(&done::undoable_confirmation_url(cx.request, change, &[old]).build()),
+        Ok(id) => see_other(&done::confirmation_url(cx.request, change, &[id]).build()),
         Err(error) => saving::refused(cx, saving::refusal(&error)),
     }
 }

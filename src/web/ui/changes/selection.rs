@@ -6,7 +6,7 @@ use super::lines::{Line, Lines, alternatives};
 use crate::{
     alert::{
         Fingerprint,
-        matcher::{Allowance, Matcher},
+        matcher::{Matcher, PatternBudget},
     },
     state::silence::{self, Forbidden, LABEL_NAMES, User},
     web::ui::{
@@ -19,7 +19,7 @@ use crate::{
 /// The maximum number of selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
 /// The labels that say on which pod or node an alert fires. A wider scope drops them.
-pub const PLACE_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
+pub const LOCATION_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// Labels that stay ticked for "everything named …".
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
 
@@ -86,7 +86,7 @@ pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option
 pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
     let is_shared = |name: &str, values: &BTreeSet<&str>| {
-        values.len() == 1 && (selected.len() > 1 || !PLACE_LABELS.contains(&name))
+        values.len() == 1 && (selected.len() > 1 || !LOCATION_LABELS.contains(&name))
     };
 
     let mut values = values_by_name(selected);
@@ -135,8 +135,8 @@ pub fn check_rights(user: &User, selected: &[&ShownAlert]) -> Result<(), Forbidd
 }
 
 fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<Matcher> {
-    let mut allowance = Allowance::default();
-    lines.filter_map(|line| line.compile(cx.mode, &mut allowance).ok()).collect()
+    let mut budget = PatternBudget::default();
+    lines.filter_map(|line| line.compile(cx.mode, &mut budget).ok()).collect()
 }
 
 /// Returns the scopes for the `selected` alerts, narrowest first, and the lines of the scope that the parameter `scope`
@@ -164,11 +164,11 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     let (alone, subject) =
         if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
     let named = listed("alertname").map(|name| {
-        let place = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
-        let text = format!("Everything named {name}{}{}", place("in", "namespace"), place("on", "cluster"));
+        let location = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
+        let text = format!("Everything named {name}{}{}", location("in", "namespace"), location("on", "cluster"));
         (text, only(|name| NAME_LABELS.contains(&name)))
     });
-    let anywhere = only(|name| !PLACE_LABELS.contains(&name));
+    let anywhere = only(|name| !LOCATION_LABELS.contains(&name));
     let is_narrower = anywhere.chosen().next().is_some() && named.as_ref().is_none_or(|(_, lines)| *lines != anywhere);
 
     let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
@@ -191,7 +191,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         let ticked = lines.iter().flat_map(|lines| &lines.0).enumerate().filter(|(_, line)| line.on);
         Scope {
             text: format!("{} ({})", shown_text(text), count(matching, "alert", "alerts")),
-            href: editor.clone().with("scope", id).done(),
+            href: editor.clone().with("scope", id).build(),
             ticks: exact.is_some().then(|| ticked.map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
             is_chosen: index == chosen,
         }
@@ -218,7 +218,7 @@ pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
 /// Whether one silence without [`LOCATION_LABELS`] would match a combination of other values that was not selected.
 fn mixes_values(selected: &[&ShownAlert]) -> bool {
     let mut values = values_by_name(selected);
-    values.retain(|name, _| !PLACE_LABELS.contains(name));
+    values.retain(|name, _| !LOCATION_LABELS.contains(name));
 
     let kinds: BTreeSet<Vec<&str>> =
         selected.iter().map(|alert| values.keys().map(|name| value(alert, name)).collect()).collect();

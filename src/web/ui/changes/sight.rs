@@ -5,14 +5,14 @@ use crate::web::ui::{context::Context, request::PageRequest, snapshot::ShownAler
 
 /// Whether the form has the field `ask`, which requests the confirmation page. Only the browser knows what is on the
 /// screen, so a button sends `ask` unless the script has found all its rows visible.
-pub fn wants_question(request: &PageRequest) -> bool {
+pub fn wants_confirmation(request: &PageRequest) -> bool {
     request.form.has("ask")
 }
 
 /// Whether changing the silences `silence_ids` may affect an alert that the user does not see. A button of the list
 /// names its alerts in `rows`, since the silence may have matched more alerts after the page was rendered.
 pub fn reaches_unseen(cx: &Context<'_>, silence_ids: &[&str]) -> bool {
-    if wants_question(cx.request) {
+    if wants_confirmation(cx.request) {
         return true;
     }
     let Some(rows) = cx.request.query.text("rows") else { return false };

@@ -102,7 +102,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     let matrix = Matrix::of(reports, &cluster, cluster.members.len() >= TABLE_FROM);
     let troubles = [
         cx.failed_reload_note(),
-        foreign_note(&cluster, &differing),
+        config_mismatch_note(&cluster, &differing),
         failing_note(cx),
         discovery_note(&cluster),
         (matrix.has_faults && verdict.class.is_empty()).then(|| html!("<b>Not all connections between them work.</b>")),
@@ -135,12 +135,16 @@ fn differing<'c>(cluster: &'c ClusterStatus, reports: &'c [ReachabilityReport]) 
     let own = reports.iter().find(|report| Some(&report.node) == cluster.name.as_ref()).and_then(|own| own.config_hash);
     let others = reports.iter().filter(|report| report.config_hash.is_some_and(|hash| Some(hash) != own));
     let unknown = |name: &&String| !reports.iter().any(|report| report.node == **name && report.config_hash.is_some());
-    others.map(|report| &report.node).chain(cluster.foreign.iter().filter(unknown)).map(String::as_str).collect()
+    others
+        .map(|report| &report.node)
+        .chain(cluster.mismatched_peers.iter().filter(unknown))
+        .map(String::as_str)
+        .collect()
 }
 
 fn failing_note(cx: &Context<'_>) -> Option<Html> {
     let receivers = count(cx.snapshot.failing.len(), "receiver", "receivers");
-    let href = cx.request.to("status").done();
+    let href = cx.request.to("status").build();
     (!cx.snapshot.failing.is_empty())
         .then(|| html!("<b>Notifications to <a href=\"{}\">{}</a> fail.</b>", href, receivers))
 }
@@ -164,7 +168,7 @@ fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
     html!("{}. No delivery is failing on this node.", configuration)
 }
 
-fn foreign_note(cluster: &ClusterStatus, differing: &BTreeSet<&str>) -> Option<Html> {
+fn config_mismatch_note(cluster: &ClusterStatus, differing: &BTreeSet<&str>) -> Option<Html> {
     let names: Vec<Html> = differing.iter().take(NAMED_MAX).map(|name| node_name(cluster, name)).collect();
     (!names.is_empty()).then(|| {
         html!(
@@ -256,7 +260,7 @@ fn verdict(cx: &Context<'_>, cluster: &ClusterStatus) -> Verdict {
         };
     };
 
-    let total = cluster.members.len() + cluster.absent.len();
+    let total = cluster.members.len() + cluster.memberless.len();
     let down: Vec<&MemberStatus> = cluster.members.iter().filter(|member| member.state != "alive").collect();
     if !cluster.settled {
         return Verdict {
@@ -279,7 +283,8 @@ fn verdict(cx: &Context<'_>, cluster: &ClusterStatus) -> Verdict {
     }
 
     let alive = cluster.members.len() - down.len();
-    let mut texts: Vec<Html> = cluster.absent.iter().take(NAMED_MAX).map(|peer| absence(peer, time)).collect();
+    let mut texts: Vec<Html> =
+        cluster.memberless.iter().take(NAMED_MAX).map(|peer| memberless_text(peer, time)).collect();
     if alive == 1 && down.iter().all(|member| member.state == "down") {
         texts.push(html!(
             "It sends all notifications itself. If the others still run, people are notified twice. Silences that \
@@ -316,7 +321,7 @@ fn verdict(cx: &Context<'_>, cluster: &ClusterStatus) -> Verdict {
     Verdict { class: " w", icon: Icon("half", "warn"), title: format!("{alive} of {total} nodes are alive."), texts }
 }
 
-fn absence(peer: &MemberlessAddress, time: &LocalTime) -> Html {
+fn memberless_text(peer: &MemberlessAddress, time: &LocalTime) -> Html {
     let left = peer.left.as_ref().map(|(name, ago)| {
         html!("<b><bdi>{}</bdi></b> left at {} and ", Shown(name), time.clock(time.now - delta(*ago)))
     });

@@ -203,7 +203,7 @@ fn words(reports: &Reports<'_>, cluster: &ClusterStatus, only_faults: bool, show
         });
 
     let mut words = match (no_report, is_healthy) {
-        (0, true) if !cluster.absent.is_empty() => "The live nodes reach each other, by UDP and by TCP.".to_owned(),
+        (0, true) if !cluster.memberless.is_empty() => "The live nodes reach each other, by UDP and by TCP.".to_owned(),
         (0, true) => "Every node reaches every other, by UDP and by TCP.".to_owned(),
         (0, false) => "Each row is that node's own report.".to_owned(),
         (n, _) => format!("Each row is that node's own report; {} not answer.", count(n, "node did", "nodes did")),

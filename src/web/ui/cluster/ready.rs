@@ -65,7 +65,7 @@ fn identity(setup: &ClusterSetup) -> Html {
         html!("label <span class=\"m\"><bdi>{}</bdi></span>", Shown(&setup.label))
     };
 
-    let protection = match (setup.is_sealed, setup.has_tls) {
+    let protection = match (setup.has_secret, setup.has_tls) {
         (true, true) => html!("packets are encrypted with a secret, and go by TLS"),
         (true, false) => html!("packets are encrypted with a secret"),
         (false, true) => html!("packets go by TLS"),
@@ -108,7 +108,7 @@ fn discovery(setup: &ClusterSetup) -> Html {
 
 /// Rejected packets by reason, each with the flag to check.
 fn rejected_packets(setup: &ClusterSetup) -> Html {
-    let refused = setup.strangers.iter().filter(|(_, n)| *n > 0);
+    let refused = setup.rejected_traffic.iter().filter(|(_, n)| *n > 0);
     let words = refused.map(|(reason, n)| {
         let n = count(usize::try_from(*n).unwrap_or(usize::MAX), "packet", "packets");
         match *reason {
@@ -156,10 +156,10 @@ mod tests {
         let name = |host: &str, addresses, is_failing| PeerName { host: host.into(), addresses, is_failing };
         let setup = ClusterSetup {
             label: "pay-eu".into(),
-            is_sealed: true,
+            has_secret: true,
             peers: 5,
             names: vec![name("am.svc", 3, false), name("old.svc", 2, true), name("typo.svc", 0, true)],
-            strangers: vec![("foreign", 1), ("label", 0), ("seal", 12_000)],
+            rejected_traffic: vec![("foreign", 1), ("label", 0), ("seal", 12_000)],
             ..ClusterSetup::default()
         };
 

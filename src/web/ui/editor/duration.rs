@@ -52,7 +52,7 @@ mod tests {
     use crate::go::text::format_prometheus_duration;
 
     #[test]
-    fn each_number_needs_a_unit_that_is_beyond_doubt() {
+    fn a_duration_is_rejected_unless_each_number_has_an_unambiguous_unit() {
         for (text, minutes) in [("4H", 240), (" 1d 12h ", 2_160), ("1.5h", 90), ("30 min", 30), ("2 weeks", 20_160)] {
             assert_eq!(parse(text), Some(Duration::from_secs(60 * minutes)), "{text}");
         }
@@ -65,13 +65,13 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn what_prometheus_writes_is_read(seconds in 1..400_000_000_u64) {
+        fn durations_in_the_format_of_prometheus_are_parsed(seconds in 1..400_000_000_u64) {
             let length = Duration::from_secs(seconds);
             prop_assert_eq!(parse(&format_prometheus_duration(length)), Some(length));
         }
 
         #[test]
-        fn nothing_that_ends_in_a_number_is_read(text in "([0-9.]{0,24} ?[smhdwyü-]{0,2}){0,4}[0-9]") {
+        fn a_text_that_ends_in_a_number_is_rejected(text in "([0-9.]{0,24} ?[smhdwyü-]{0,2}){0,4}[0-9]") {
             prop_assert_eq!(parse(&text), None);
         }
     }

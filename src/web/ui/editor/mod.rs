@@ -132,11 +132,11 @@ fn form_page(
         repeats: form.repeat.choices(subject.schedule()),
         starts_fixed,
         login: request.user.name.clone(),
-        action: request.to(&subject.path()).done(),
+        action: request.to(&subject.path()).build(),
         back: request.back_field(),
         preview_at: {
             let to = request.to("ui/preview").with("up", &request.root.matches("..").count().to_string());
-            subject.source().map_or(to.clone(), |old| to.with("own", old.id.as_str())).done()
+            subject.source().map_or(to.clone(), |old| to.with("own", old.id.as_str())).build()
         },
         needs_confirmation: preview.is_wide,
         preview,
@@ -194,7 +194,7 @@ pub async fn save(
     match saved {
         Ok(ids) => {
             let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
-            let mut answer = see_other(&done::address(request, change, &ids).done());
+            let mut answer = see_other(&done::confirmation_url(request, change, &ids).build());
             // Editing a colleague's silence must not make that colleague the author of the next one.
             if subject.source().is_none_or(|old| *old.created_by != author) {
                 saving::remember_author(request, &author, &mut answer);

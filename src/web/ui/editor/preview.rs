@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::{
     alert::{
         Labels,
-        matcher::{Allowance, MatchOp, Matcher, ParseMode},
+        matcher::{MatchOp, Matcher, ParseMode, PatternBudget},
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
@@ -142,7 +142,7 @@ impl Preview {
         let others = |alert: &&&ShownAlert| alert.silenced_by.iter().find(|id| Some(*id) != own).cloned();
         let already: Vec<SilenceId> = tally.matching.iter().filter_map(|alert| others(&alert)).collect();
         if let Some(first) = already.first() {
-            let href = request.to(&format!("silences/{}", escaped(first.as_str()))).done();
+            let href = request.to(&format!("silences/{}", escaped(first.as_str()))).build();
             let words = snapshot.silences.get(first).map(|silence| silence_summary(silence)).unwrap_or_default();
             let are = if already.len() == 1 {
                 "1 of these is".to_owned()
@@ -315,10 +315,10 @@ impl<'s> Tally<'s> {
 
 /// Compiles each line into a matcher. An invalid line gives `None`, and its error is recorded in the line.
 fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
-    let mut allowance = Allowance::default();
+    let mut budget = PatternBudget::default();
     let mut compiled = Vec::with_capacity(lines.0.len());
     for line in &mut lines.0 {
-        match line.compile(mode, &mut allowance) {
+        match line.compile(mode, &mut budget) {
             Ok(matcher) => compiled.push(Some(matcher)),
             Err(error) => {
                 line.error = Some(error);

@@ -53,5 +53,5 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
         }
     }
 
-    see_other(&done::address(request, Change::Restored, &created).done())
+    see_other(&done::confirmation_url(request, Change::Restored, &created).build())
 }

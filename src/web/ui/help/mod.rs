@@ -39,7 +39,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
 
 /// Stores `zone` in a cookie, and redirects to the Help page. An empty `zone` restores the browser's own zone.
 fn chosen(request: &PageRequest, zone: &str) -> Answer {
-    let mut answer = see_other(&format!("{}#zone", request.to("help").done()));
+    let mut answer = see_other(&format!("{}#zone", request.to("help").build()));
 
     let age = if zone.is_empty() { 0 } else { 31_536_000 };
     let cookie = format!("{CHOSEN_ZONE_COOKIE}={}; Path=/; Max-Age={age}; SameSite=Lax", escaped(zone));

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     state::silence::Silence,
     web::ui::{
-        address::{Address, escaped},
+        address::{UrlBuilder, escaped},
         html::{Html, number},
         shared::acknowledgements::{AT_ONCE_MAX, is_of_colleague, is_taken},
     },
@@ -23,7 +23,7 @@ const SILENCES_MAX: usize = 20;
 
 /// Where in the list the buttons are shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Placement {
     Row,
     /// In the head of a group whose rows are all in the page, though perhaps folded or off the screen.
     AboveRows,
@@ -41,14 +41,14 @@ struct Action {
 }
 
 impl Action {
-    fn link(text: &'static str, to: Address) -> Self {
-        Action { text, url: to.done(), rows: String::new(), covers: None }
+    fn link(text: &'static str, to: UrlBuilder) -> Self {
+        Action { text, url: to.build(), rows: String::new(), covers: None }
     }
 
     /// Returns a button that changes the silences of `members` without a confirmation page.
-    fn on_silences(text: &'static str, to: Address, members: &[Member<'_>]) -> Self {
+    fn on_silences(text: &'static str, to: UrlBuilder, members: &[Member<'_>]) -> Self {
         let rows = ids(members);
-        Action { text, url: to.with("rows", &rows).done(), rows, covers: None }
+        Action { text, url: to.with("rows", &rows).build(), rows, covers: None }
     }
 }
 
@@ -61,22 +61,22 @@ struct Actions {
 
 /// Renders the buttons of one alert's row. Returns `None` if the user may not silence the alert.
 pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
-    render(writer, &[member], Place::Row, |path| naming(writer.request.to(path), &[member]))
+    render(writer, &[member], Placement::Row, |path| naming(writer.request.to(path), &[member]))
 }
 
 /// Renders the buttons of a group's head. Returns `None` if the user may silence none of its alerts. With `has_rows`,
 /// the links name the current alerts, so that they leave out alerts that join later.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     let members = group.members.as_slice();
-    let place = if has_rows && members.len() <= ROWS_MAX { Place::AboveRows } else { Place::Head };
+    let placement = if has_rows && members.len() <= ROWS_MAX { Placement::AboveRows } else { Placement::Head };
 
-    render(writer, members, place, |path| {
+    render(writer, members, placement, |path| {
         if members.len() == 1 {
             return naming(writer.request.to(path), members);
         }
 
         let to = writer.query.fragment(writer.request, path).with("from", &format!("g-{}", group.id));
-        if place == Place::AboveRows { to.with("only", &ids(members)) } else { to }
+        if placement == Placement::AboveRows { to.with("only", &ids(members)) } else { to }
     })
 }
 
@@ -84,7 +84,7 @@ fn ids(members: &[Member<'_>]) -> String {
     Vec::from_iter(members.iter().map(|member| member.id().to_string())).join(".")
 }
 
-fn naming(to: Address, members: &[Member<'_>]) -> Address {
+fn naming(to: UrlBuilder, members: &[Member<'_>]) -> UrlBuilder {
     members.iter().fold(to, |to, member| to.with("from", &member.id().to_string()))
 }
 
@@ -92,36 +92,41 @@ fn naming(to: Address, members: &[Member<'_>]) -> Address {
 fn render(
     writer: &RowWriter<'_>,
     members: &[Member<'_>],
-    place: Place,
-    form: impl Fn(&str) -> Address,
+    placement: Placement,
+    form: impl Fn(&str) -> UrlBuilder,
 ) -> Option<Html> {
     let is_own = |member: &Member<'_>| writer.request.user.rights.cover(member.alert.labels());
     if !members.iter().any(is_own) {
         return None;
     }
 
-    let is_of_group = place != Place::Row;
+    let is_of_group = placement != Placement::Row;
     if members.iter().all(|member| !member.alert.silenced_by.is_empty()) {
-        return Some(Html::render(&Actions { actions: for_silenced(writer, members, place), is_of_group }));
+        return Some(Html::render(&Actions { actions: for_silenced(writer, members, placement), is_of_group }));
     }
 
     let active: Vec<_> =
         members.iter().copied().filter(Member::is_active).filter(is_own).take(AT_ONCE_MAX + 1).collect();
     let mut actions = Vec::new();
     if writer.snapshot.may_acknowledge && !active.is_empty() {
-        actions.push(acknowledge(writer, &active, place, &form));
+        actions.push(acknowledge(writer, &active, placement, &form));
     }
     actions.push(Action::link("Silence", form("silences/new")));
     Some(Html::render(&Actions { actions, is_of_group }))
 }
 
-fn acknowledge(writer: &RowWriter<'_>, active: &[Member<'_>], place: Place, form: impl Fn(&str) -> Address) -> Action {
+fn acknowledge(
+    writer: &RowWriter<'_>,
+    active: &[Member<'_>],
+    placement: Placement,
+    form: impl Fn(&str) -> UrlBuilder,
+) -> Action {
     if active.len() > AT_ONCE_MAX {
         return Action::link("Acknowledge", form("silences/acknowledge"));
     }
 
-    let question = Action::link("Acknowledge", naming(writer.request.to("silences/acknowledge"), active));
-    if place == Place::Head { question } else { Action { rows: ids(active), ..question } }
+    let confirmation_link = Action::link("Acknowledge", naming(writer.request.to("silences/acknowledge"), active));
+    if placement == Placement::Head { confirmation_link } else { Action { rows: ids(active), ..confirmation_link } }
 }
 
 /// Returns the silences that the buttons change, each with the number of `members` that it matches. Only one kind is
@@ -138,19 +143,19 @@ fn changed_silences<'s>(writer: &RowWriter<'s>, members: &[Member<'s>]) -> Vec<(
     silences.into_values().filter(|(silence, _)| Some(order(silence)) == first).collect()
 }
 
-fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], place: Place) -> Vec<Action> {
+fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], placement: Placement) -> Vec<Action> {
     let request = writer.request;
     let silences = changed_silences(writer, members);
     let Some(&(first, _)) = silences.first() else { return Vec::new() };
 
-    let is_foreign = silences.iter().any(|(silence, _)| request.user.may_change(silence).is_err());
-    if silences.len() > SILENCES_MAX || is_foreign {
+    let is_forbidden = silences.iter().any(|(silence, _)| request.user.may_change(silence).is_err());
+    if silences.len() > SILENCES_MAX || is_forbidden {
         return Vec::new();
     }
 
     let total = |silence: &Silence| writer.snapshot.silenced_counts.get(&silence.id).copied().unwrap_or_default();
     let covers_others = silences.iter().any(|(silence, count)| total(silence) != *count);
-    let asks = covers_others || place == Place::Head || is_of_colleague(request, first);
+    let asks = covers_others || placement == Placement::Head || is_of_colleague(request, first);
 
     let is_covered =
         |member: &&Member<'_>| silences.iter().any(|(silence, _)| member.alert.silenced_by.contains(&silence.id));

@@ -179,9 +179,9 @@ pub struct Section<T> {
 }
 
 impl<T> Section<T> {
-    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, room: usize) -> Self {
+    fn of(mut items: Vec<(SortKey, T)>, after: Option<&SortKey>, limit: usize) -> Self {
         let total = items.len();
-        let has_more = page_of(&mut items, after, room);
+        let has_more = page_of(&mut items, after, limit);
         let next = if has_more { items.last().map(|(key, _)| key.clone()) } else { None };
         Section { items: items.into_iter().map(|(_, item)| item).collect(), total, next }
     }

@@ -8,7 +8,7 @@ use crate::{
         matcher::{MatchOp, ParseMode},
     },
     web::ui::{
-        address::Address, html::matcher_text, request::PageRequest, shared::filter::Filter, snapshot::AlertState,
+        address::UrlBuilder, html::matcher_text, request::PageRequest, shared::filter::Filter, snapshot::AlertState,
     },
 };
 
@@ -183,17 +183,17 @@ impl ListQuery {
     /// Returns the URL of this list's first page, with the parameter `name` set to `values`.
     fn replacing<'v>(&self, request: &PageRequest, name: &str, values: impl IntoIterator<Item = &'v str>) -> String {
         let others = self.parameters().into_iter().filter(|(other, _)| *other != name);
-        let address = others.fold(request.to("alerts"), |to, (other, value)| to.with(other, &value));
-        values.into_iter().fold(address, |to, value| to.with(name, value)).done()
+        let url = others.fold(request.to("alerts"), |to, (other, value)| to.with(other, &value));
+        values.into_iter().fold(url, |to, value| to.with(name, value)).build()
     }
 
     /// Returns the URL of this list's first page.
-    pub fn here(&self, request: &PageRequest) -> Address {
+    pub fn here(&self, request: &PageRequest) -> UrlBuilder {
         self.fragment(request, "alerts")
     }
 
     /// Returns the URL of `path` with this list's query parameters.
-    pub fn fragment(&self, request: &PageRequest, path: &str) -> Address {
+    pub fn fragment(&self, request: &PageRequest, path: &str) -> UrlBuilder {
         self.parameters().iter().fold(request.to(path), |to, (name, value)| to.with(name, value))
     }
 

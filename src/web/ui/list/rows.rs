@@ -12,7 +12,7 @@ use super::{
     folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
     texts::RowText,
-    title::{self, Title},
+    title::{self, LabelChooser},
     writer::RowWriter,
 };
 use crate::{
@@ -152,69 +152,69 @@ impl RowWriter<'_> {
 
     /// Builds the view of `group`, whose members must be sorted. If `open`, the view has rows, of which the critical
     /// ones and `few` others are visible. `head_chooser` chooses the labels in the group's head.
-    pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, heads: &Title<'_>) -> GroupView {
+    pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
         let total = group.members.len();
 
         let only = match *group.members {
-            [only] => Some(self.row(only.alert, only.group, only.state(), heads)),
+            [only] => Some(self.row(only.alert, only.group, only.state(), head_chooser)),
             _ => None,
         };
         let actions = only.as_ref().map_or_else(|| actions::of_group(self, group, open), |row| row.actions.clone());
 
         let has_rows = open && only.is_none();
         let folding = if has_rows { Folding::of(self.query, group, few) } else { Folding::default() };
-        let title = if has_rows { Title::of(group) } else { Title::default() };
+        let chooser = if has_rows { LabelChooser::of(group) } else { LabelChooser::default() };
         let more = (open && total > ROWS_MAX).then(|| (self.link_to_table(group), beyond_rows(total - ROWS_MAX)));
 
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
-        let line = first.map(|first| self.first_line(group, *first, heads)).unwrap_or_default();
+        let line = first.map(|first| self.first_line(group, *first, head_chooser)).unwrap_or_default();
 
         GroupView {
             is_open: open,
             plain_name: line.name.as_ref().map(|name| name.text().trim().to_owned()).unwrap_or_default(),
             line,
             only,
-            rows: self.rows(&folding.shown, &title),
-            rest: self.rows(&folding.rest, &title),
+            rows: self.rows(&folding.shown, &chooser),
+            rest: self.rows(&folding.rest, &chooser),
             rest_names: counted_names(&folding.rest),
-            folded: self.rows(&folding.suppressed, &title),
+            folded: self.rows(&folding.suppressed, &chooser),
             more,
             closed: (
-                format!("{}#g-{id}", here.with("open", &id).done()),
+                format!("{}#g-{id}", here.with("open", &id).build()),
                 format!("Show {}", count(total, "alert", "alerts")),
             ),
             actions,
             why: first.map(|first| self.why(first.alert)),
             suppressed: if open { None } else { self.shared_reason(&group.members).map(Html::of) },
-            fragment: self.query.fragment(self.request, "ui/group").with("g", &id).done(),
+            fragment: self.query.fragment(self.request, "ui/group").with("g", &id).build(),
             id,
         }
     }
 
-    fn rows(&self, members: &[Member<'_>], title: &Title<'_>) -> Vec<RowView> {
-        members.iter().map(|member| self.row(member.alert, member.group, member.state(), title)).collect()
+    fn rows(&self, members: &[Member<'_>], chooser: &LabelChooser<'_>) -> Vec<RowView> {
+        members.iter().map(|member| self.row(member.alert, member.group, member.state(), chooser)).collect()
     }
 
     /// Returns the URL of the table view filtered to `group`. A group with more than [`ROWS_MAX`] members links to it.
     fn link_to_table(&self, group: &ListGroup<'_>) -> String {
-        let mut address = self.query.here(self.request).with("view", "flat");
+        let mut url = self.query.here(self.request).with("view", "flat");
         for (name, value) in group.labels.iter() {
-            address = address.with("filter", &matcher_text(MatchOp::Equal, name, value));
+            url = url.with("filter", &matcher_text(MatchOp::Equal, name, value));
         }
-        address.done()
+        url.build()
     }
 
     /// The first line of a group: its head, or the row of its only alert.
-    fn first_line(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
-        let time = self.past(first, &group.members);
+    fn first_line(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
+        let time = self.time_column(first, &group.members);
         if group.members.len() > 1 {
-            return Line { name: Some(group_name(group, heads)), time, ..self.head(group, first, heads) };
+            return Line { name: Some(group_name(group, head_chooser)), time, ..self.head(group, first, head_chooser) };
         }
 
         let text = RowText::of(first.alert.labels(), &first.alert.entry.lock().annotations);
-        let (pairs, more_labels) = heads.of_head(group, &text, LABELS_WIDTH);
+        let (pairs, more_labels) = head_chooser.of_head(group, &text, LABELS_WIDTH);
         Line {
             name: Some(alert_name(first.alert.name())),
             text: text.html(),
@@ -227,7 +227,7 @@ impl RowWriter<'_> {
     }
 
     /// Builds the parts of a group's head that change with its members. `first` is the most urgent member.
-    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>, heads: &Title<'_>) -> Line {
+    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
         let text = if group.labels.get("alertname").is_some() {
             Html::of(Prose(&cut(&summary(&first.alert.entry.lock().annotations), SUMMARY_MAX)))
         } else {
@@ -238,7 +238,7 @@ impl RowWriter<'_> {
             severity: Html::default(),
             size: size(&group.members),
             text,
-            labels: heads.shared_by(group, SHARED_LABELS_WIDTH).into_iter().map(tinted_label).collect(),
+            labels: head_chooser.shared_by(group, SHARED_LABELS_WIDTH).into_iter().map(tinted_label).collect(),
             status: self.meta(group),
             ..Line::of(first)
         }
@@ -246,7 +246,7 @@ impl RowWriter<'_> {
 
     /// Renders the time column of `members`: the strip of recent firings, and the age. `first` is the most urgent
     /// member.
-    fn past(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
+    fn time_column(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
         let time = self.time();
         let firings = members
             .iter()
@@ -255,13 +255,13 @@ impl RowWriter<'_> {
             .map(|each| (self.history.recent_firings(each.id()), each.alert.starts_at));
 
         let since = title::since(first, members);
-        let mut past = strip::of_row(time.now, firings);
-        push_html!(past, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
-        past
+        let mut column = strip::of_row(time.now, firings);
+        push_html!(column, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
+        column
     }
 
     pub fn why(&self, alert: &ShownAlert) -> String {
-        self.request.to(&format!("why/{}", alert.entry.fingerprint())).done()
+        self.request.to(&format!("why/{}", alert.entry.fingerprint())).build()
     }
 
     /// Renders the status column of `group`: its counts, and its receivers or why it is suppressed.
@@ -317,14 +317,14 @@ impl RowWriter<'_> {
         }
     }
 
-    pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, title: &Title<'_>) -> RowView {
+    pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, chooser: &LabelChooser<'_>) -> RowView {
         let content = alert.entry.alert();
         let member = Member { alert, group };
         let text = RowText::of(alert.labels(), &content.annotations);
-        let (pairs, more_labels) = title.fitting(alert.labels(), &text, LABELS_WIDTH);
+        let (pairs, more_labels) = chooser.fitting(alert.labels(), &text, LABELS_WIDTH);
 
         // Show the name if the row would otherwise be empty.
-        let name = title.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
+        let name = chooser.name(alert.labels()).or((text.is_empty() && pairs.is_empty()).then(|| alert.name()));
         let values = text.stressed().chain(pairs.first().map(|(_, value)| *value));
         let plain_title = values.fold(alert.name().to_owned(), |title, value| format!("{title} {value}"));
         let reason = if state == AlertState::Active { None } else { self.reason(member) };
@@ -342,7 +342,7 @@ impl RowWriter<'_> {
                 text: text.html(),
                 more_labels: if pairs.is_empty() && text.names_subject() { 0 } else { more_labels },
                 labels: pairs.into_iter().map(tinted_label).collect(),
-                time: self.past(member, &[member]),
+                time: self.time_column(member, &[member]),
                 ..Line::of(member)
             },
             name: shown_text(&cut(alert.name(), 60)),
@@ -399,12 +399,12 @@ fn alert_name(name: &str) -> Html {
 
 /// Renders a group's name: the `alertname` if it is a group label, then the other group labels that `head_chooser`
 /// chooses.
-pub fn group_name(group: &ListGroup<'_>, heads: &Title<'_>) -> Html {
+pub fn group_name(group: &ListGroup<'_>, head_chooser: &LabelChooser<'_>) -> Html {
     if group.labels.is_empty() {
         return html!("<span class=\"dim\">No group labels</span>");
     }
 
-    let (pairs, more) = heads.of_head(group, &RowText::default(), LABELS_WIDTH);
+    let (pairs, more) = head_chooser.of_head(group, &RowText::default(), LABELS_WIDTH);
     let name = group.labels.get("alertname").map(alert_name);
     let more = (more > 0).then(|| html!("<small title=\"more labels\">+{}</small>", more));
     join(name.into_iter().chain(pairs.into_iter().map(tinted_label)).chain(more), " ")

@@ -50,7 +50,7 @@ impl RowText {
         self.text += if self.text.ends_with(['.', '!', '?', ':']) { " " } else { " – " };
 
         let offset = self.text.len();
-        self.subjects.extend(next.subjects.iter().map(|place| place.start + offset..place.end + offset));
+        self.subjects.extend(next.subjects.iter().map(|range| range.start + offset..range.end + offset));
         self.text += &next.text;
         self
     }
@@ -60,8 +60,8 @@ impl RowText {
         let values = labels.iter().filter(|pair| is_subject(labels, *pair));
         let mut subjects: Vec<_> = values.filter_map(|(_, value)| find_word(&text, value)).collect();
 
-        subjects.retain(|place| place.end <= IN_SIGHT);
-        subjects.sort_by_key(|place| (place.start, std::cmp::Reverse(place.end)));
+        subjects.retain(|range| range.end <= IN_SIGHT);
+        subjects.sort_by_key(|range| (range.start, std::cmp::Reverse(range.end)));
         subjects.dedup_by(|next, kept| next.start < kept.end);
 
         let text = if subjects.is_empty() { text } else { cut(&text, UNCUT_MAX) };
@@ -78,7 +78,7 @@ impl RowText {
 
     /// Returns the label values that are highlighted in the text. The labels beside the text need not repeat them.
     pub fn stressed(&self) -> impl Iterator<Item = &str> {
-        self.subjects.iter().filter_map(|place| self.text.get(place.clone()))
+        self.subjects.iter().filter_map(|range| self.text.get(range.clone()))
     }
 
     pub fn stresses(&self, value: &str) -> bool {
@@ -140,10 +140,10 @@ fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
         return None;
     }
 
-    let is_whole = |place: &Range<usize>| {
-        let before = text.get(..place.start).unwrap_or_default().chars().rev();
-        let after = text.get(place.end..).unwrap_or_default().chars();
-        let is_in_longer_path = value.starts_with('/') && continues_path(text, place.end);
+    let is_whole = |range: &Range<usize>| {
+        let before = text.get(..range.start).unwrap_or_default().chars().rev();
+        let after = text.get(range.end..).unwrap_or_default().chars();
+        let is_in_longer_path = value.starts_with('/') && continues_path(text, range.end);
         !continues(before) && !continues(after) && !is_in_longer_path
     };
     text.match_indices(value).map(|(start, _)| start..start + value.len()).find(is_whole)
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_that_may_be_cut_off_does_not_stand_for_its_label() {
+    fn a_value_late_in_the_text_is_not_highlighted() {
         let labels = Labels::from_pairs([("pod", "<db-1>")]);
         let early = RowText::new(&labels, "<db-1> is down");
         let late = RowText::new(&labels, &format!("{}<db-1>", "word ".repeat(20)));

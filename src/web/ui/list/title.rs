@@ -19,7 +19,7 @@ const HEAD_LABELS: usize = 4;
 
 /// Chooses which labels to show in a row or a group's head, by comparing it with the other rows.
 #[derive(Default)]
-pub struct Title<'s> {
+pub struct LabelChooser<'s> {
     /// Names of labels that are not shown.
     hidden: Vec<&'s str>,
     /// The number of rows that have each name-value pair.
@@ -29,17 +29,17 @@ pub struct Title<'s> {
     firsts: Vec<&'s Labels>,
 }
 
-impl<'s> Title<'s> {
+impl<'s> LabelChooser<'s> {
     /// Creates a chooser for `rows`. It prefers the labels that few of them share.
     pub fn among(rows: &[Member<'s>]) -> Self {
-        Title::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
+        LabelChooser::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
     }
 
     /// Creates a chooser for the heads of `groups`.
     pub fn among_groups(groups: impl Iterator<Item = &'s ListGroup<'s>>) -> Self {
         let (rows, firsts) =
             groups.filter_map(|group| Some((&group.labels, group.members.first()?.alert.labels()))).unzip();
-        Title { firsts, ..Title::of_labels(rows) }
+        LabelChooser { firsts, ..LabelChooser::of_labels(rows) }
     }
 
     pub fn of_labels(rows: Vec<&'s Labels>) -> Self {
@@ -47,7 +47,7 @@ impl<'s> Title<'s> {
         for pair in rows.iter().flat_map(|labels| labels.iter()) {
             *counts.entry(pair).or_default() += 1;
         }
-        Title { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
+        LabelChooser { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
     }
 
     /// Returns the labels to show in the head of `group`, and the number left out. A group of one also shows the main
@@ -124,7 +124,7 @@ impl<'s> Title<'s> {
 
     /// Creates a chooser for the rows of `group`. It leaves out the group labels, which the head shows.
     pub fn of(group: &'s ListGroup<'s>) -> Self {
-        Title::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members)).hiding(group.labels.names())
+        LabelChooser::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members)).hiding(group.labels.names())
     }
 
     /// The alert's name, if its row has to show it.

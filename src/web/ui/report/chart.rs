@@ -38,10 +38,10 @@ pub struct Bar {
 }
 
 impl Chart {
-    pub fn of(account: &MergedHistory, search: &Search<'_>, time: &LocalTime, terms: &ReportOptions) -> Self {
+    pub fn of(history: &MergedHistory, search: &Search<'_>, time: &LocalTime, options: &ReportOptions) -> Self {
         // If the history is shorter than the period, the chart covers only the history, but at least an hour.
-        let from = account.from.min(account.until - TimeDelta::hours(1)).max(search.since);
-        let hours = (account.until - from).num_hours();
+        let from = history.from.min(history.until - TimeDelta::hours(1)).max(search.since);
+        let hours = (history.until - from).num_hours();
         let (_, minutes, bars_each) = SCALES.into_iter().find(|(most, ..)| hours <= *most).unwrap_or(SCALES[4]);
         let part = TimeDelta::minutes(minutes) * i32::try_from(hours / (48 * PARTS_MAX as i64) + 1).unwrap_or(1);
         let step = part / bars_each;
@@ -51,13 +51,13 @@ impl Chart {
         let index =
             |at: Time| usize::try_from((time.local(at) - start).num_seconds() / step.num_seconds()).unwrap_or(0);
         let begins = |length: TimeDelta| (0..).map(move |n| start + length * n);
-        let parts: Vec<NaiveDateTime> = begins(part).take_while(|at| *at <= time.local(account.until)).collect();
+        let parts: Vec<NaiveDateTime> = begins(part).take_while(|at| *at <= time.local(history.until)).collect();
 
         let mut counts = vec![(0, 0); parts.len() * bars_each.unsigned_abs() as usize];
-        for sent in account.notifications.iter().filter(|sent| sent.is_firing) {
+        for sent in history.notifications.iter().filter(|sent| sent.is_firing) {
             if let Some((all, night)) = counts.get_mut(index(sent.at)) {
                 *all += 1;
-                *night += usize::from(terms.is_night(sent.at));
+                *night += usize::from(options.is_night(sent.at));
             }
         }
 
@@ -73,12 +73,12 @@ impl Chart {
                 count(all, "notification", "notifications")
             ),
             height: height(all),
-            is_night: terms.is_night(time.moment_of(at + step / 2)),
+            is_night: options.is_night(time.moment_of(at + step / 2)),
             night: height(night),
         };
         let link = |at: &NaiveDateTime| {
             let text = at.format(if minutes < 1440 { "%H:%M" } else { "%a %-d" }).to_string();
-            (text, search.between("report", time.moment_of(*at), time.moment_of(*at + part)).done())
+            (text, search.between("report", time.moment_of(*at), time.moment_of(*at + part)).build())
         };
 
         Chart {
@@ -86,7 +86,7 @@ impl Chart {
             parts: parts.iter().map(link).collect(),
             most,
             step: length(step),
-            unknown: index(account.from),
+            unknown: index(history.from),
         }
     }
 }

@@ -45,7 +45,7 @@ use crate::{
 };
 
 const SUBJECTS_MAX: usize = 20;
-const PAGES_MAX: usize = 50;
+const NOTIFICATIONS_MAX: usize = 50;
 /// The labels by which the table "What notified most" can count. A label is offered only if an alert has it.
 const BY: [&str; 8] = ["alertname", "team", "severity", "service", "cluster", "namespace", "job", "instance"];
 
@@ -64,12 +64,12 @@ struct ReportPage<'r> {
     heartbeats: Option<(String, String)>,
     chart: Chart,
     shadow: Option<&'r Comparison>,
-    terms: &'r ReportOptions,
+    report_options: &'r ReportOptions,
     subjects: Vec<Subject<'r>>,
     receivers: Part<&'r Row>,
     tallies: Part<&'r Tally>,
     pages_title: &'static str,
-    pages: Vec<Page>,
+    pages: Vec<NotificationRow>,
     has_more_pages: bool,
     /// The shift hand-over as text. `None` if the period has an explicit end, and so may lack the last hours.
     shift: Option<String>,
@@ -106,7 +106,7 @@ struct Subject<'r> {
 }
 
 /// A row in the list of notifications that had firing alerts.
-struct Page {
+struct NotificationRow {
     at: Moment,
     mark: Html,
     name: Html,
@@ -122,28 +122,28 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let mut search = Search::read(cx, "report", if is_shift { "12h" } else { "168h" });
     let now = request.time.now;
 
-    let terms = ReportOptions::read(request.query.text("by"), request.query.text("night"), None).unwrap_or_else(
-        |(name, why)| {
+    let report_options = ReportOptions::read(request.query.text("by"), request.query.text("night"), None)
+        .unwrap_or_else(|(name, why)| {
             search.errors.push(format!("{name}: {why}"));
             ReportOptions::default()
-        },
-    );
-    let terms = ReportOptions { zone: request.time.zone, ..terms };
+        });
+    let report_options = ReportOptions { zone: request.time.zone, ..report_options };
 
-    let (mut account, last_failures) = account_with_last_failures(cx, &search).await;
+    let (mut history, last_failures) = history_with_last_failures(cx, &search).await;
     let all = silences.all();
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
-    let leave_out = |account: &mut MergedHistory| if has_heartbeats { 0 } else { account.leave_out_heartbeats() };
-    let left_out = leave_out(&mut account);
+    let leave_out = |history: &mut MergedHistory| if has_heartbeats { 0 } else { history.leave_out_heartbeats() };
+    let left_out = leave_out(&mut history);
 
-    let report_from =
-        |from: Time, terms: &ReportOptions| Report::of(&account, from, terms, &all, silences.kept_from(now));
+    let report_from = |from: Time, report_options: &ReportOptions| {
+        Report::of(&history, from, report_options, &all, silences.kept_from(now))
+    };
     let shift = |from: Time| {
         shift::text(
             cx,
             &search.filter,
-            &report_from(from, &ReportOptions { by: BY[0].to_owned(), ..terms.clone() }),
-            &terms,
+            &report_from(from, &ReportOptions { by: BY[0].to_owned(), ..report_options.clone() }),
+            &report_options,
             &all,
             &last_failures,
         )
@@ -156,39 +156,41 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         };
     }
 
-    let mut report = report_from(search.since, &terms);
+    let mut report = report_from(search.since, &report_options);
     let shift = search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT)));
-    let chart = Chart::of(&account, &search, &request.time, &terms);
+    let chart = Chart::of(&history, &search, &request.time, &report_options);
 
     let toggled = search.without("report", &["heartbeats"]);
     let heartbeats = if has_heartbeats {
-        Some((toggled.done(), "Leave out heartbeats and drills".to_owned()))
+        Some((toggled.build(), "Leave out heartbeats and drills".to_owned()))
     } else {
         (left_out > 0).then(|| {
             (
-                toggled.with("heartbeats", "true").done(),
+                toggled.with("heartbeats", "true").build(),
                 format!("Count heartbeats and drills too ({})", number(left_out)),
             )
         })
     };
 
-    let is_short = account.until - search.since <= TimeDelta::hours(25);
-    let (pages, has_more_pages) = pages(cx, &account, |at| is_short || terms.is_night(at));
+    let is_short = history.until - search.since <= TimeDelta::hours(25);
+    let (pages, has_more_pages) = notification_rows(cx, &history, |at| is_short || report_options.is_night(at));
     let has = |name: &&str| {
-        *name == BY[0] || *name == terms.by || account.alerts.values().any(|past| past.labels.get(name).is_some())
+        *name == BY[0]
+            || *name == report_options.by
+            || history.alerts.values().any(|timeline| timeline.labels.get(name).is_some())
     };
-    let custom = (!BY.contains(&terms.by.as_str())).then_some(terms.by.as_str());
+    let custom = (!BY.contains(&report_options.by.as_str())).then_some(report_options.by.as_str());
     let names = BY.into_iter().chain(custom).filter(has);
-    let options = names.map(|name| (name.to_owned(), format!("By {name}"), name == terms.by)).collect();
+    let options = names.map(|name| (name.to_owned(), format!("By {name}"), name == report_options.by)).collect();
 
-    let before = previous_period(cx, &search, account).await.map(|mut before| {
+    let before = previous_period(cx, &search, history).await.map(|mut before| {
         leave_out(&mut before);
         // Only the totals of the previous period are shown, so do not count by a label.
-        let terms = ReportOptions { by: String::new(), ..terms.clone() };
-        Report::of(&before, before.from, &terms, &all, silences.kept_from(now))
+        let report_options = ReportOptions { by: String::new(), ..report_options.clone() };
+        Report::of(&before, before.from, &report_options, &all, silences.kept_from(now))
     });
 
-    let mut shadow = cx.shadow().map(|log| log.compare(&search.query, &terms, now));
+    let mut shadow = cx.shadow().map(|log| log.compare(&search.query, &report_options, now));
     shorten_integrations(cx, &mut report, shadow.as_mut());
     let tallies = shadow.as_ref().map_or(&[][..], |shadow| shadow.receivers.as_slice());
     let paging = |id, items| Paging { request: cx.request, path: "report", id, items };
@@ -197,8 +199,8 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         layout: cx.layout(Tab::Report, "Report"),
         choice: Choice { name: "by", title: "Count by", options },
         gaps: report.gaps.clone(),
-        period: format!("{} to {}", terms.time(report.from), terms.time(report.until)),
-        figures: figures(&report, before.as_ref(), &terms),
+        period: format!("{} to {}", report_options.time(report.from), report_options.time(report.until)),
+        figures: figures(&report, before.as_ref(), &report_options),
         heartbeats,
         shadow: shadow.as_ref(),
         receivers: Part::of(&report.receivers, &paging("who", "integrations"), |row| {
@@ -207,7 +209,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         tallies: Part::of(tallies, &paging("compared", "receivers"), |tally| {
             tally.only_alertmanager + tally.only_carillon + tally.apart > 0
         }),
-        terms: &terms,
+        report_options: &report_options,
         chart,
         subjects: subjects(&search, &report),
         pages_title: if is_short { "Notifications" } else { "At night" },
@@ -247,45 +249,50 @@ fn wait(row: &Row) -> String {
 
 /// Reads the history of `search`, and finds the integrations whose last attempt failed. With a filter, an alert outside
 /// the filter may have reached the receiver since, so the history of all alerts is then read too.
-async fn account_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
-    let account = search.account(cx).await;
-    let mut failures = LastFailure::all(cx.config, &account);
+async fn history_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
+    let history = search.history(cx).await;
+    let mut failures = LastFailure::all(cx.config, &history);
     let selects_alerts = !search.query.matchers.is_empty() || !search.query.words.is_empty();
     let since = failures.iter().map(|failure| failure.at).min().filter(|_| selects_alerts);
     if since.is_none() {
-        return (account, failures);
+        return (history, failures);
     }
 
-    let of_all = account.replace(cx.decisions(), &Query { since, ..Query::default() }, cx.request.time.now).await;
+    let of_all = history.replace(cx.decisions(), &Query { since, ..Query::default() }, cx.request.time.now).await;
     let still_failing = LastFailure::all(cx.config, &of_all);
     failures.retain(|failure| still_failing.iter().any(|other| other.receiver == failure.receiver));
 
     // Only one merged history can be in memory at a time.
     drop(of_all);
-    (search.account(cx).await, failures)
+    (search.history(cx).await, failures)
 }
 
 /// Replaces `history` with that of the preceding period of the same length. Returns `None` if the logs do not cover
 /// both periods completely.
-async fn previous_period(cx: &Context<'_>, search: &Search<'_>, account: MergedHistory) -> Option<MergedHistory> {
-    if account.from != search.since {
+async fn previous_period(cx: &Context<'_>, search: &Search<'_>, history: MergedHistory) -> Option<MergedHistory> {
+    if history.from != search.since {
         return None;
     }
 
-    let since = search.since.checked_sub_signed(account.until - search.since)?;
+    let since = search.since.checked_sub_signed(history.until - search.since)?;
     let query = Query { since: Some(since), until: Some(search.since), ..search.query.clone() };
-    let now = account.until;
-    let before = account.replace(cx.decisions(), &query, now).await;
+    let now = history.until;
+    let before = history.replace(cx.decisions(), &query, now).await;
     (before.from == since).then_some(before)
 }
 
-fn figures(report: &Report, before: Option<&Report>, terms: &ReportOptions) -> Vec<(String, String, Option<String>)> {
+fn figures(
+    report: &Report,
+    before: Option<&Report>,
+    report_options: &ReportOptions,
+) -> Vec<(String, String, Option<String>)> {
     let total = &report.total;
     let figure = |of: fn(&Row) -> usize, words: String| {
         (number(of(total)), words, before.map(|before| number(of(&before.total))))
     };
 
-    let since = report.acknowledgements_from.map(|from| format!(" since {}", terms.time(from))).unwrap_or_default();
+    let since =
+        report.acknowledgements_from.map(|from| format!(" since {}", report_options.time(from))).unwrap_or_default();
     let acknowledged = match total.acknowledged {
         0 => format!("nothing was acknowledged{since}"),
         n => format!("median time to acknowledge, for {}{since}", count(n, "firing", "firings")),
@@ -342,7 +349,7 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
             to.with("filter", &matcher_text(MatchOp::Equal, name, value))
         });
         let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
-        let href = to.with("receiver", &regex::escape(&row.receiver)).with("since", span).done();
+        let href = to.with("receiver", &regex::escape(&row.receiver)).with("since", span).build();
 
         Subject { row, name, href, shares: (row.firing * 100 / most, row.at_night * 100 / most) }
     };
@@ -351,17 +358,21 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
 
 /// Returns the newest notifications whose time `wanted` accepts, and whether there are more. The integrations of one
 /// receiver share a row.
-fn pages(cx: &Context<'_>, account: &MergedHistory, wanted: impl Fn(Time) -> bool) -> (Vec<Page>, bool) {
+fn notification_rows(
+    cx: &Context<'_>,
+    history: &MergedHistory,
+    wanted: impl Fn(Time) -> bool,
+) -> (Vec<NotificationRow>, bool) {
     let mut listed: HashMap<(&str, &str), &Notified> = HashMap::new();
-    let mut pages = account.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
+    let mut rows = history.notifications.iter().rev().filter(|sent| wanted(sent.at)).filter_map(|sent| {
         let firing: Vec<_> = sent.firing.iter().filter(|alert| !sent.has_cut(**alert)).collect();
-        let pasts = firing.iter().filter_map(|&alert| Some((*alert, account.alerts.get(alert)?)));
+        let timelines = firing.iter().filter_map(|&alert| Some((*alert, history.alerts.get(alert)?)));
         // The likely cause is an alert whose silence has ended, or else the one that joined last.
         let ended = sent.silence_ended.as_ref().and_then(|id| cx.silence(id));
-        let (alert, past) = pasts.max_by_key(|(_, past)| {
+        let (alert, timeline) = timelines.max_by_key(|(_, timeline)| {
             (
-                ended.as_ref().is_some_and(|silence| silence.matches(&past.labels)),
-                past.firing_at(sent.at).map(|firing| firing.start),
+                ended.as_ref().is_some_and(|silence| silence.matches(&timeline.labels)),
+                timeline.firing_at(sent.at).map(|firing| firing.start),
             )
         })?;
 
@@ -377,25 +388,25 @@ fn pages(cx: &Context<'_>, account: &MergedHistory, wanted: impl Fn(Time) -> boo
         let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
         let shortened = sent.is_shortened.then(|| "shortened text".to_owned());
         let before = cx.request.to(&format!("why/{alert}"));
-        let is_old = past.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
+        let is_old = timeline.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;
         let until = (sent.at + TimeDelta::hours(1)).timestamp_micros().to_string();
 
-        let page = Page {
+        let row = NotificationRow {
             at: cx.request.time.short(sent.at),
-            mark: Severity::of(&past.labels).mark(),
-            name: Html::of(html::Breakable(&cut(past.labels.get("alertname").unwrap_or("no name"), 60))),
+            mark: Severity::of(&timeline.labels).mark(),
+            name: Html::of(html::Breakable(&cut(timeline.labels.get("alertname").unwrap_or("no name"), 60))),
             labels: Html::default(),
-            href: if is_old { before.with("before", &until) } else { before }.done(),
+            href: if is_old { before.with("before", &until) } else { before }.build(),
             receiver: Html::of(Shown(&sent.target.receiver)),
             remark: others.into_iter().chain(repeat).chain(shortened).collect::<Vec<_>>().join(", "),
         };
-        Some((page, &past.labels))
+        Some((row, &timeline.labels))
     });
 
-    let (shown, alerts): (Vec<Page>, Vec<&Labels>) = pages.by_ref().take(PAGES_MAX).unzip();
+    let (shown, alerts): (Vec<NotificationRow>, Vec<&Labels>) = rows.by_ref().take(NOTIFICATIONS_MAX).unzip();
     let names = Names::among(&alerts);
-    let named = shown.into_iter().zip(alerts).map(|(page, alert)| Page { labels: names.html(alert), ..page });
-    (named.collect(), pages.next().is_some())
+    let named = shown.into_iter().zip(alerts).map(|(row, alert)| NotificationRow { labels: names.html(alert), ..row });
+    (named.collect(), rows.next().is_some())
 }
 
 fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {
@@ -408,5 +419,5 @@ fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {
         .with("by", &report.by)
         .with("night", &report.night)
         .with("tz", &report.time_zone)
-        .done()
+        .build()
 }

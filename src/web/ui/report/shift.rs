@@ -39,13 +39,13 @@ pub struct LastFailure {
 impl LastFailure {
     /// Returns the last failures of the integrations that are still configured. The heartbeats must not yet have been
     /// removed from `history`.
-    pub fn all(config: &Config, account: &MergedHistory) -> Vec<LastFailure> {
+    pub fn all(config: &Config, history: &MergedHistory) -> Vec<LastFailure> {
         let configured = |failure: &Failure| {
             let kind = failure.target.integration_in(config)?.kind;
             let error = format!("{kind}: {}", plain_error(&failure.error));
             Some(LastFailure { receiver: Arc::clone(&failure.target.receiver), at: failure.last, error })
         };
-        account.last_failures().into_iter().filter_map(configured).collect()
+        history.last_failures().into_iter().filter_map(configured).collect()
     }
 }
 
@@ -53,12 +53,12 @@ pub fn text(
     cx: &Context<'_>,
     filter: &Filter,
     report: &Report,
-    terms: &ReportOptions,
+    options: &ReportOptions,
     silences: &[Arc<Silence>],
     failures: &[LastFailure],
 ) -> String {
     let mut out =
-        format!("Shift from {} to {} ({})\n", terms.time(report.from), terms.time(report.until), report.time_zone);
+        format!("Shift from {} to {} ({})\n", options.time(report.from), options.time(report.until), report.time_zone);
     for gap in &report.gaps {
         let _ = writeln!(out, "{}", shown_text(gap));
     }
@@ -70,10 +70,10 @@ pub fn text(
 
     let alerts = alerts_for_people(cx.snapshot, filter);
     let failures = failures.iter().filter(|failure| failure.at >= report.from);
-    failing_receivers(&mut out, cx.snapshot, filter, failures, terms);
+    failing_receivers(&mut out, cx.snapshot, filter, failures, options);
     never_delivered(&mut out, report);
-    firing_alerts(&mut out, cx.snapshot, &alerts, terms);
-    coming_silences(&mut out, cx, filter, &alerts, terms, silences);
+    firing_alerts(&mut out, cx.snapshot, &alerts, options);
+    coming_silences(&mut out, cx, filter, &alerts, options, silences);
     notifications(&mut out, report);
 
     out.trim_end().to_owned()
@@ -86,11 +86,11 @@ fn failing_receivers<'f>(
     snapshot: &Snapshot,
     filter: &Filter,
     last_failures: impl Iterator<Item = &'f LastFailure>,
-    terms: &ReportOptions,
+    options: &ReportOptions,
 ) {
     let mut lines = BTreeMap::new();
     for LastFailure { receiver, at, error } in last_failures {
-        lines.insert(&**receiver, format!("{receiver}: {} (last attempt, {})", cut(error, 120), terms.time(*at)));
+        lines.insert(&**receiver, format!("{receiver}: {} (last attempt, {})", cut(error, 120), options.time(*at)));
     }
     for group in snapshot.groups.iter().filter(|group| filter.matches_group(group)) {
         let Some(failure) = &group.failure else { continue };
@@ -137,7 +137,7 @@ fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s Sho
     alerts
 }
 
-fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], terms: &ReportOptions) {
+fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], options: &ReportOptions) {
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
     for &alert in alerts {
@@ -158,13 +158,13 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
     let taken_max = taken.keys().filter(|((severity, ..), _)| severity.level().is_serious()).count().max(LINES_MAX);
 
     let open = open.into_values().map(|(alert, n)| {
-        format!("{} ({}), since {}", named(alert, n), alert.severity.word(), terms.time(alert.starts_at))
+        format!("{} ({}), since {}", named(alert, n), alert.severity.word(), options.time(alert.starts_at))
     });
     section(out, "Firing, and nobody is on it", open.collect(), open_max);
 
     let taken = taken.into_values().map(|(alert, silence, n)| {
         let note = note_of(silence).map(|note| format!(" ({})", cut(note, 120))).unwrap_or_default();
-        format!("{}: {} since {}{note}", named(alert, n), cut(&silence.created_by, 40), terms.time(silence.starts_at))
+        format!("{}: {} since {}{note}", named(alert, n), cut(&silence.created_by, 40), options.time(silence.starts_at))
     });
     section(out, "Somebody is on it", taken.collect(), taken_max);
 }
@@ -174,7 +174,7 @@ fn coming_silences(
     cx: &Context<'_>,
     filter: &Filter,
     alerts: &[&ShownAlert],
-    terms: &ReportOptions,
+    options: &ReportOptions,
     silences: &[Arc<Silence>],
 ) {
     let now = cx.request.time.now;
@@ -192,7 +192,7 @@ fn coming_silences(
             let matchers = cut(&matchers.join(" "), 120);
             let comment = cut(silence.schedule().map_or(silence.free_text(), |(_, text)| text), 80);
             let author = cut(&silence.created_by, 40);
-            changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", terms.time(at))));
+            changes.push((at, format!("{} {verb}: {matchers} ({author}: {comment})", options.time(at))));
         }
     }
 

@@ -38,7 +38,7 @@ impl Cause {
 
         Cause {
             before: Html::default(),
-            href: cx.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done(),
+            href: cx.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).build(),
             name: html!("<b><bdi>{}</bdi> is on it</b>", Shown(&cut(author, 40))),
             after: html!(" since {}{}", cx.request.time.short(silence.starts_at), note),
         }
@@ -59,7 +59,7 @@ impl Cause {
 
         Some(Cause {
             before: html!("by "),
-            href: cx.request.to(&format!("silences/{}", escaped(id.as_str()))).done(),
+            href: cx.request.to(&format!("silences/{}", escaped(id.as_str()))).build(),
             name: last.map_or_else(|| html!("a silence"), silence_summary),
             after,
         })
@@ -79,7 +79,7 @@ impl Cause {
             _ => html!(", rule {}", rule_index + 1),
         };
 
-        Some(Cause { before: html!("by "), href: cx.request.to(&format!("why/{source}")).done(), name, after })
+        Some(Cause { before: html!("by "), href: cx.request.to(&format!("why/{source}")).build(), name, after })
     }
 
     fn interval(cx: &Context<'_>, group: &Group) -> Option<Self> {
@@ -92,7 +92,7 @@ impl Cause {
 
         Some(Cause {
             before: if outside { html!("outside ") } else { html!("during ") },
-            href: cx.request.to("routes#intervals").done(),
+            href: cx.request.to("routes#intervals").build(),
             name: join(names.iter().map(|name| Shown(name)), ", "),
             after: end.map(|end| html!(", until {}", cx.request.time.short(end))).unwrap_or_default(),
         })

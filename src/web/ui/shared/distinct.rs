@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_has_the_affected_thing_and_what_others_do_not_share() {
+    fn a_name_has_the_affected_object_and_the_distinguishing_labels() {
         for (list, expected) in [
             ("alertname=A cluster=c domain=x", "A domain=x"),
             ("alertname=A area=c url=x;alertname=B area=c", "A url=x"),

@@ -6,7 +6,7 @@ use super::terms;
 use crate::{
     alert::{
         Labels,
-        matcher::{Allowance, Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers},
+        matcher::{Matcher, MatcherError, ParseMode, PatternBudget, parse_matcher, parse_matchers},
     },
     go::re2::Anchored,
     web::ui::snapshot::{AlertState, Group, ShownAlert},
@@ -51,10 +51,10 @@ impl Filter {
     pub fn extend<'t>(&mut self, texts: impl Iterator<Item = &'t str>, mode: ParseMode) {
         self.items.extend(texts.flat_map(|text| items_of(text, mode)));
 
-        let mut allowance = Allowance::default();
+        let mut budget = PatternBudget::default();
         for (_, item) in &mut self.items {
             if let Item::Matcher(matcher) = item
-                && let Err(error) = matcher.count(&mut allowance)
+                && let Err(error) = matcher.count(&mut budget)
             {
                 *item = Item::Bad(error);
             }
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_with_spaces_leaves_its_braces_in_quotes() {
+    fn a_value_with_spaces_is_quoted_when_its_braces_are_removed() {
         for (text, expected) in [
             ("{a=db disk} full", r#"a="db disk"¦full"#),
             ("{a=db disk, b='x'}", r#"a="db disk"¦b='x'"#),

@@ -1,7 +1,7 @@
 //! The filter's input: its terms as chips that can be edited or removed, and a text field for a further term.
 
 use super::filter::Filter;
-use crate::web::ui::{address::Address, context::Context, html::shown_text};
+use crate::web::ui::{address::UrlBuilder, context::Context, html::shown_text};
 
 /// The maximum number of chips. Further terms share the last chip, because the links of each chip repeat all other
 /// terms.
@@ -24,13 +24,17 @@ pub struct Chip {
 
 impl FilterField {
     /// Builds the chips of `filter`. `page` is the page's URL with all parameters except the filter's terms.
-    pub fn new(cx: &Context<'_>, filter: &Filter, page: &Address) -> Self {
+    pub fn new(cx: &Context<'_>, filter: &Filter, page: &UrlBuilder) -> Self {
         let terms: Vec<&str> = filter.items.iter().map(|(term, _)| term.as_str()).collect();
         let chips = (0..terms.len().min(CHIPS_MAX)).map(|index| {
             let end = if index + 1 == CHIPS_MAX { terms.len() } else { index + 1 };
             let text = terms[index..end].join(" ");
             let without = with_terms(page, terms[..index].iter().chain(&terms[end..]).copied());
-            Chip { shown: shown_text(&text), remove: without.clone().done(), edit: without.with("edit", &text).done() }
+            Chip {
+                shown: shown_text(&text),
+                remove: without.clone().build(),
+                edit: without.with("edit", &text).build(),
+            }
         });
 
         let draft = cx.request.query.text("edit").unwrap_or_default().to_owned();
@@ -38,6 +42,6 @@ impl FilterField {
     }
 }
 
-pub fn with_terms<'t>(page: &Address, terms: impl Iterator<Item = &'t str>) -> Address {
+pub fn with_terms<'t>(page: &UrlBuilder, terms: impl Iterator<Item = &'t str>) -> UrlBuilder {
     terms.fold(page.clone(), |to, term| to.with("filter", term))
 }

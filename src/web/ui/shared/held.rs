@@ -21,7 +21,7 @@ pub fn matching<'s>(cx: &Context<'s>, filter: &Filter) -> Vec<&'s Entry> {
 
 pub fn text(cx: &Context<'_>, held: &[&Entry]) -> Html {
     let link = |entry: &&Entry| {
-        let href = cx.request.to(&format!("why/{}", entry.fingerprint())).done();
+        let href = cx.request.to(&format!("why/{}", entry.fingerprint())).build();
         html!("<a href=\"{}\">{}</a>", href, Shown(&alert_summary(entry.labels())))
     };
 

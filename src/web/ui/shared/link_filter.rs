@@ -4,7 +4,7 @@
 //! that matches a firing alert wins.
 
 use crate::{
-    alert::matcher::{Allowance, MatchOp, Matcher, ParseMode, parse_matcher, parse_matchers},
+    alert::matcher::{MatchOp, Matcher, ParseMode, PatternBudget, parse_matcher, parse_matchers},
     go::text::quote,
     web::ui::{address::Pairs, context::Context},
 };
@@ -26,8 +26,8 @@ pub fn matchers<'l>(cx: &Context<'_>, link: &'l Pairs) -> Result<Vec<Matcher>, &
 }
 
 fn are_within_limits(matchers: &[Matcher]) -> bool {
-    let mut allowance = Allowance::default();
-    matchers.len() <= MATCHERS_MAX && matchers.iter().all(|matcher| matcher.count(&mut allowance).is_ok())
+    let mut budget = PatternBudget::default();
+    matchers.len() <= MATCHERS_MAX && matchers.iter().all(|matcher| matcher.count(&mut budget).is_ok())
 }
 
 fn read(cx: &Context<'_>, text: &str) -> Option<Vec<Matcher>> {

@@ -62,11 +62,11 @@ impl Paging<'_> {
     }
 
     fn href(&self, part: usize) -> String {
-        let mut address = self.request.to(self.path);
+        let mut url = self.request.to(self.path);
         for (name, value) in self.request.query.iter().filter(|(name, _)| *name != self.id) {
-            address = address.with(&escaped(name), value);
+            url = url.with(&escaped(name), value);
         }
-        format!("{}#{}", address.with(self.id, &part.to_string()).done(), self.id)
+        format!("{}#{}", url.with(self.id, &part.to_string()).build(), self.id)
     }
 }
 
@@ -99,6 +99,6 @@ impl<'a> Find<'a> {
         if total <= ITEMS_MAX && self.text.is_empty() {
             return Html::default();
         }
-        Html::render(&Form { action: paging.request.to(paging.path).done(), label, text: self.text })
+        Html::render(&Form { action: paging.request.to(paging.path).build(), label, text: self.text })
     }
 }

@@ -34,7 +34,7 @@ impl Receivers {
         Receivers {
             chosen: chosen.to_owned(),
             listed: (names.len() <= LISTED_MAX).then(|| listed(&names, chosen)),
-            suggest: request.to("ui/suggest").with("what", "receiver").done(),
+            suggest: request.to("ui/suggest").with("what", "receiver").build(),
         }
     }
 }

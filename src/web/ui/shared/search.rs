@@ -9,7 +9,7 @@ use crate::{
         account::{Gap, MergedHistory},
         decision_log::{Pattern, Query},
     },
-    web::ui::{address::Address, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
+    web::ui::{address::UrlBuilder, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
 };
 
 /// The choices for the parameter `since`, each as value, label and number of hours.
@@ -68,7 +68,7 @@ impl<'r> Search<'r> {
         };
 
         Search {
-            field: FilterField::new(cx, &filter, &address(request, path, |(name, _)| name != "filter")),
+            field: FilterField::new(cx, &filter, &search_url(request, path, |(name, _)| name != "filter")),
             receivers: Receivers::of(cx.config, request, field("receiver")),
             spans: SPANS.map(|(value, text, _)| (value, text, value == span)).into(),
             from: field("from"),
@@ -83,31 +83,31 @@ impl<'r> Search<'r> {
     }
 
     /// Reads the history that this search selects. The result is empty if the request has errors.
-    pub async fn account(&self, cx: &Context<'_>) -> MergedHistory {
+    pub async fn history(&self, cx: &Context<'_>) -> MergedHistory {
         let now = self.request.time.now;
         if self.errors.is_empty() {
-            let mut account = MergedHistory::read(cx.decisions(), &self.query, now).await;
-            name_missing_nodes(cx, &mut account);
-            account
+            let mut history = MergedHistory::read(cx.decisions(), &self.query, now).await;
+            name_missing_nodes(cx, &mut history);
+            history
         } else {
             MergedHistory { from: now, until: now, ..MergedHistory::default() }
         }
     }
 
     /// Returns the URL of this search on the page `path`, without the parameters in `names`.
-    pub fn without(&self, path: &str, names: &[&str]) -> Address {
-        address(self.request, path, |(name, _)| !names.contains(&name))
+    pub fn without(&self, path: &str, names: &[&str]) -> UrlBuilder {
+        search_url(self.request, path, |(name, _)| !names.contains(&name))
     }
 
     /// Returns the URL of this search on the page `path`, for the period from `from` to `until`.
-    pub fn between(&self, path: &str, from: Time, until: Time) -> Address {
+    pub fn between(&self, path: &str, from: Time, until: Time) -> UrlBuilder {
         let from = self.request.time.field(from);
         let to = self.request.time.field(until - TimeDelta::minutes(1));
         self.without(path, &["since", "from", "to"]).with("from", &from).with("to", &to)
     }
 }
 
-fn address(request: &PageRequest, path: &str, keeps: impl Fn((&str, &str)) -> bool) -> Address {
+fn search_url(request: &PageRequest, path: &str, keeps: impl Fn((&str, &str)) -> bool) -> UrlBuilder {
     let pairs = request.query.iter().filter(|pair| PARAMETERS.contains(&pair.0) && !pair.1.is_empty() && keeps(*pair));
     pairs.fold(request.to(path), |to, (name, value)| to.with(name, value))
 }
@@ -134,8 +134,8 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
 }
 
 /// Replaces the node names in the gaps of `history` with their display names.
-pub fn name_missing_nodes(cx: &Context<'_>, account: &mut MergedHistory) {
-    for gap in &mut account.gaps {
+pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
+    for gap in &mut history.gaps {
         if let Gap::Node(name, _) = gap {
             *name = node_text(&cx.cluster(), name).into();
         }
@@ -144,7 +144,7 @@ pub fn name_missing_nodes(cx: &Context<'_>, account: &mut MergedHistory) {
 
 /// Describes the gaps of `history`. It leaves out that the logs begin after the start of the period, because the page's
 /// heading already gives their start.
-pub fn gaps(time: &LocalTime, account: &MergedHistory) -> Vec<String> {
-    let from = time.short(account.from);
-    account.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
+pub fn gaps(time: &LocalTime, history: &MergedHistory) -> Vec<String> {
+    let from = time.short(history.from);
+    history.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
 }

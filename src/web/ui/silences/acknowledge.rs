@@ -26,7 +26,7 @@ use crate::{
             context::Context,
             html::{self, Html, Shown, bdi, count, cut, html, label, listing, push_html},
             layout::{Layout, Tab, reached},
-            list::{texts::RowText, title::Title},
+            list::{texts::RowText, title::LabelChooser},
             request::PageRequest,
             response::{render, see_other},
             shared::{
@@ -86,7 +86,7 @@ pub fn page(cx: &Context<'_>) -> Answer {
             .unwrap_or_else(|| cx.not_found("Nothing to acknowledge: these alerts no longer fire."));
     }
 
-    question(cx, &cx.request.query, &selected, is_uncertain)
+    confirmation_page(cx, &cx.request.query, &selected, is_uncertain)
 }
 
 pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
@@ -111,7 +111,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         && !selected.iter().any(is_open)
     {
         let ids = std::slice::from_ref(&existing.id);
-        return see_other(&done::address_at_alert(request, Change::AlreadyAcknowledged, ids, first).done());
+        return see_other(&done::confirmation_url_at_alert(request, Change::AlreadyAcknowledged, ids, first).build());
     }
 
     selected.retain(is_open);
@@ -119,12 +119,12 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
         return saving::refused(cx, saving::refusal(&error.into()));
     }
 
-    let is_plain = !takes_over && !sight::wants_question(request) && selected.len() <= AT_ONCE_MAX;
+    let is_plain = !takes_over && !sight::wants_confirmation(request) && selected.len() <= AT_ONCE_MAX;
     let is_sure = request.form.has("sure") || (is_plain && warnings(cx, &selected).is_empty());
     let fits = is_later || selected.len() <= NAMED_MAX;
     let author = match author(request) {
         Some(author) if is_sure && fits => author,
-        _ => return question(cx, target, &selected, false),
+        _ => return confirmation_page(cx, target, &selected, false),
     };
 
     let all = if is_later { vec![selection::later_lines(cx, &selected)] } else { exact(cx, &selected) };
@@ -138,7 +138,7 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     }
 
     let change = if takes_over { Change::TakenOver } else { Change::Created };
-    let mut answer = see_other(&done::address_at_alert(request, change, &ids, first).done());
+    let mut answer = see_other(&done::confirmation_url_at_alert(request, change, &ids, first).build());
     saving::remember_author(request, author, &mut answer);
     answer
 }
@@ -204,7 +204,7 @@ fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
     Some(saving::refused(cx, (StatusCode::CONFLICT, html!("{} Try again later, or on another node.", text))))
 }
 
-fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncertain: bool) -> Answer {
+fn confirmation_page(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncertain: bool) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let own: Vec<&ShownAlert> =
         selected.iter().copied().filter(|alert| request.user.rights.cover(alert.labels())).collect();
@@ -240,14 +240,14 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
 
     let shown = if own.is_empty() { selected } else { &own };
     let first = || shown.iter().take(if shown.len() > NAMED_MAX { LISTED_MAX } else { NAMED_MAX });
-    let title = Title::of_labels(first().map(|alert| alert.labels()).collect());
+    let chooser = LabelChooser::of_labels(first().map(|alert| alert.labels()).collect());
 
     let later = selection::later_lines(cx, shown);
     let page = AcknowledgePage {
         layout: cx.layout(Tab::Alerts, "Acknowledge"),
         subject: count(shown.len(), "alert", "alerts"),
         warnings,
-        alerts: first().map(|alert| listed(snapshot, alert, &title)).collect(),
+        alerts: first().map(|alert| listed(snapshot, alert, &chooser)).collect(),
         unlisted: shown.len() - first().len(),
         may_acknowledge: !own.is_empty(),
         are_ticked: !is_uncertain,
@@ -258,13 +258,13 @@ fn question(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert], is_uncer
         is_later: target.has("later"),
         needs_later,
         needs_name: author(request).is_none(),
-        action: action.with("back", &request.back_field()).done(),
+        action: action.with("back", &request.back_field()).build(),
         cancel: request.back_or("alerts"),
     };
     render(StatusCode::OK, &page)
 }
 
-fn listed(snapshot: &Snapshot, alert: &ShownAlert, among: &Title<'_>) -> Listed {
+fn listed(snapshot: &Snapshot, alert: &ShownAlert, among: &LabelChooser<'_>) -> Listed {
     let mut title = html!("{} {}<b>{}</b>", alert.severity.mark(), alert.severity.tag(), bdi(alert.name()));
     let (labels, _) = among.fitting(alert.labels(), &RowText::default(), 60);
     for (name, value) in labels {

@@ -118,7 +118,7 @@ fn confirmation(
         button,
         ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
         silences: views,
-        action: request.to(&path).done(),
+        action: request.to(&path).build(),
         keep: match ids {
             [id] if single => request.back_or(&format!("silences/{}", escaped(id))),
             _ => request.back_or("silences"),
@@ -151,8 +151,8 @@ pub async fn submit(
         return saving::refused(cx, saving::refusal(&error.into()));
     }
 
-    let needs_question = !colleagues(cx, &chosen).is_empty() || sight::reaches_unseen(cx, ids);
-    if needs_question && !request.form.has("sure") {
+    let needs_confirmation = !colleagues(cx, &chosen).is_empty() || sight::reaches_unseen(cx, ids);
+    if needs_confirmation && !request.form.has("sure") {
         return confirmation(cx, silences, dispatcher, ids, single, None);
     }
 
@@ -173,7 +173,7 @@ pub async fn submit(
     }
 
     let former: Vec<_> = chosen.into_iter().map(|(silence, _)| silence).collect();
-    see_other(&done::undoable_address(request, Change::Expired, &former).done())
+    see_other(&done::undoable_confirmation_url(request, Change::Expired, &former).build())
 }
 
 fn colleagues<'c>(cx: &Context<'_>, chosen: &'c Chosen) -> BTreeSet<&'c str> {

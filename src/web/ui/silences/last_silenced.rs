@@ -42,7 +42,7 @@ impl LastSilenced {
     }
 
     /// Returns the long form of [`Self::remark`], for the silence's own page. Returns `None` for a pending silence.
-    pub fn fact(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
+    pub fn description(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
         if state == State::Pending {
             return None;
         }
@@ -105,17 +105,18 @@ mod tests {
         assert!(remark(history(5, None), State::Expired).starts_with("held back nothing since <time"));
         assert_eq!(remark(history(5, None), State::Pending) + &remark(LastSilenced::default(), State::Active), "");
 
-        let fact = |history: LastSilenced| history.fact(&time, &silence, State::Active).unwrap().to_string();
-        assert!(fact(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
+        let description =
+            |history: LastSilenced| history.description(&time, &silence, State::Active).unwrap().to_string();
+        assert!(description(history(20, Some((6, 3, false)))).contains(", 6 d ago: 3 alerts of one group."));
         assert!(
-            fact(history(20, None)).starts_with("Has not held back")
-                && fact(history(5, None)).starts_with("not since <time")
+            description(history(20, None)).starts_with("Has not held back")
+                && description(history(5, None)).starts_with("not since <time")
         );
 
         let mut unanswered = SilenceActivity::default();
         unanswered.add(&"<n2>".into(), None, &[]);
         assert_eq!(
-            fact(LastSilenced(unanswered)),
+            description(LastSilenced(unanswered)),
             "not known: no decision log is kept. Without <bdi>&lt;n2&gt;</bdi>, which did not answer."
         );
     }

@@ -12,13 +12,13 @@ use http::StatusCode;
 
 use self::{
     last_silenced::LastSilenced,
-    view::{Effects, SilenceView, alerts_address, ends_soon, last_change, matching, silenced},
+    view::{Effects, SilenceView, alerts_url, ends_soon, last_change, matching, silenced},
 };
 use super::{
     context::Context,
     html::{self, Html, Linked, Shown, count, html, number},
     layout::{Layout, Tab},
-    list::{list_query::ListQuery, rows::RowView, title::Title, writer::RowWriter},
+    list::{list_query::ListQuery, rows::RowView, title::LabelChooser, writer::RowWriter},
     request::PageRequest,
     response::render,
     shared::{
@@ -93,7 +93,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         let to = request.to("silences").with("state", state.as_str());
         if sort.is_empty() { to } else { to.with("sort", sort) }
     };
-    let address = |state: State| with_terms(&unfiltered(state), terms());
+    let url_for = |state: State| with_terms(&unfiltered(state), terms());
 
     let effects = Effects::of(snapshot);
     let mut all = silences.query(&silence::Query::default());
@@ -101,7 +101,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
 
     let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
     let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
-    let states = states.map(|(each, word)| (address(each).done(), number(of(each)), word, each == state)).into();
+    let states = states.map(|(each, word)| (url_for(each).build(), number(of(each)), word, each == state)).into();
 
     let repeated = (all.iter())
         .filter(|(silence, each)| state == State::Active && *each == State::Pending && silence.schedule().is_some())
@@ -157,10 +157,10 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
             number(shown.len()),
             count(total, &format!("{} silence", state.as_str()), &format!("{} silences", state.as_str()))
         ),
-        next: (end < total).then(|| address(state).with("skip", &end.to_string()).done()),
+        next: (end < total).then(|| url_for(state).with("skip", &end.to_string()).build()),
         silences: shown,
         may_write: request.may_write(),
-        new: request.to("silences/new").done(),
+        new: request.to("silences/new").build(),
     };
     render(StatusCode::OK, &page)
 }
@@ -193,10 +193,10 @@ pub async fn detail_page(
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
     let listed = alerts.iter().take(ALERTS_MAX).map(|alert| alert.labels());
-    let title = Title::of_labels(listed.collect()).hiding(common_labels(&alerts));
+    let chooser = LabelChooser::of_labels(listed.collect()).hiding(common_labels(&alerts));
     let rows = alerts.iter().take(ALERTS_MAX).filter_map(|alert| {
         let group = snapshot.groups.get(alert.group)?;
-        let mut row = writer.row(alert, group, alert.state(), &title);
+        let mut row = writer.row(alert, group, alert.state(), &chooser);
         if alert.silenced_by == [silence.id.clone()] {
             // Do not repeat the page's own silence in each row.
             row.line.status = Html::default();
@@ -206,7 +206,7 @@ pub async fn detail_page(
         Some(row)
     });
 
-    let list = alerts_address(request, &silence);
+    let list = alerts_url(request, &silence);
     let words = match state {
         State::Active => format!("Silences {} now", count(alerts.len(), "alert", "alerts")),
         State::Pending => format!("Would silence {} now", count(alerts.len(), "alert", "alerts")),
@@ -221,7 +221,7 @@ pub async fn detail_page(
         alerts: words,
         more: (alerts.len() > ALERTS_MAX).then(|| {
             (
-                list.with("state", "silenced").with("view", "flat").done(),
+                list.with("state", "silenced").with("view", "flat").build(),
                 format!("and {} more, as a table", number(alerts.len() - ALERTS_MAX)),
             )
         }),
@@ -249,7 +249,7 @@ fn facts(request: &PageRequest, silence: &Silence, state: State, history: &LastS
         ("changed", html!("{}{}", last_change(silence), moment(silence.updated_at))),
     ];
 
-    facts.extend(history.fact(&request.time, silence, state).map(|words| ("last held back", words)));
+    facts.extend(history.description(&request.time, silence, state).map(|words| ("last held back", words)));
     facts.push(("id", html!("<span class=\"m\">{}</span>", Shown(silence.id.as_str()))));
     for (name, value) in &silence.annotations {
         facts.push(("annotation", html!("<span class=\"m\">{}</span>: {}", Shown(name), Linked(value))));

@@ -7,7 +7,7 @@ use crate::{
     alert::{Labels, matcher::Matcher},
     state::silence::{self, Act, Silence, SilenceId, State},
     web::ui::{
-        address::{Address, escaped},
+        address::{UrlBuilder, escaped},
         html::{Html, Icon, Linked, Shown, bdi, cut, html, number, shown_text},
         request::PageRequest,
         severities::SeverityCounts,
@@ -91,7 +91,7 @@ impl SilenceView {
         let path = format!("silences/{}", escaped(silence.id.as_str()));
         let may_change = request.user.may_change(silence).is_ok();
         let button =
-            |act: &str, applies: bool| (may_change && applies).then(|| request.to(&format!("{path}{act}")).done());
+            |act: &str, applies: bool| (may_change && applies).then(|| request.to(&format!("{path}{act}")).build());
 
         let is_over = state == State::Expired;
         // The editor cannot show several matcher sets.
@@ -107,7 +107,7 @@ impl SilenceView {
 
         SilenceView {
             id: silence.id.as_str().to_owned(),
-            href: request.to(&path).done(),
+            href: request.to(&path).build(),
             plain: shown_text(&cut(if comment.is_empty() { silence.id.as_str() } else { comment }, 60)),
             matchers,
             folded,
@@ -213,13 +213,13 @@ fn effect(
     history: &LastSilenced,
 ) -> Html {
     let list = |n: usize, words: Html| {
-        let to = alerts_address(request, silence);
+        let to = alerts_url(request, silence);
         let all = ["active", "silenced", "inhibited", "muted"];
-        let to = all.iter().fold(to, |to, state| to.with("state", state)).done();
+        let to = all.iter().fold(to, |to, state| to.with("state", state)).build();
 
         // The list's filter cannot exclude further labels, so an exact silence links to its own page.
         let is_exact = silence.matcher_sets.iter().flatten().any(|matcher| matcher.name() == silence::LABEL_NAMES);
-        let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).done() } else { to };
+        let to = if is_exact { request.to(&format!("silences/{}", escaped(silence.id.as_str()))).build() } else { to };
         if n == 0 || silence.matchers().is_none() { words } else { html!("<a href=\"{}\">{}</a>", to, words) }
     };
     let serious = |words: String| (!words.is_empty()).then(|| html!(", <b class=\"crit\">{}</b>", words));
@@ -249,7 +249,7 @@ fn effect(
 }
 
 /// Returns the URL of the list of alerts, filtered by the silence's matchers on label values.
-pub fn alerts_address(request: &PageRequest, silence: &Silence) -> Address {
+pub fn alerts_url(request: &PageRequest, silence: &Silence) -> UrlBuilder {
     let matchers = silence.matchers().unwrap_or_default().iter();
     let filters = matchers.filter(|m| !silence::limits_label_names(m.name(), m.op(), m.value()));
     filters.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string()))

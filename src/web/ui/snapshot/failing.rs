@@ -94,12 +94,12 @@ fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAl
         is_running: false,
     };
 
-    let missed = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
+    let undelivered = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
         let is_delivered = |hash: AlertHash| log.entry.as_ref().is_some_and(|entry| entry.has_as_firing(hash));
         let since = restored.iter().filter(|(hash, _)| !is_delivered(*hash)).map(|(_, at)| *at).min()?;
         Some((log.key, status(since)))
     });
-    missed.collect()
+    undelivered.collect()
 }
 
 /// Rewords an integration's error for the pages. The log and the API keep Alertmanager's text.

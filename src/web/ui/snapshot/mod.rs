@@ -209,7 +209,7 @@ pub struct SnapshotCache {
     sources: Arc<Sources>,
     state: Arc<Mutex<CacheState>>,
     /// Held while a request takes a large snapshot, so that concurrent requests wait for it and share it.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    refresh_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The parts of the node that a snapshot reads.
@@ -247,7 +247,7 @@ impl SnapshotCache {
             silences: Arc::clone(&handles.silences),
             dispatcher: handles.dispatcher.clone(),
         };
-        SnapshotCache { sources: Arc::new(sources), state: Arc::default(), turn: Arc::default() }
+        SnapshotCache { sources: Arc::new(sources), state: Arc::default(), refresh_lock: Arc::default() }
     }
 
     /// Whether there are enough alerts for snapshots to be cached.
@@ -261,7 +261,7 @@ impl SnapshotCache {
             return Arc::new(Snapshot::of(&self.sources));
         }
 
-        let _turn = self.turn.lock().await;
+        let _guard = self.refresh_lock.lock().await;
         match self.cached(CACHE_AGE_MAX) {
             Some((snapshot, _)) => snapshot,
             None => self.refresh(self.generation()).await,
@@ -400,9 +400,9 @@ impl Delivery {
             .filter(|integration| integration.is_open)
             .filter_map(|integration| integration.last_notified)
             .max_by_key(|(at, _)| *at);
-        let notified = notified.map(|(at, writer)| DeliveryState::Notified {
+        let notified = notified.map(|(at, node_hash)| DeliveryState::Notified {
             at,
-            by: nodes.iter().find(|name| crate::state::nflog::NodeHash::named(name) == writer).cloned(),
+            by: nodes.iter().find(|name| crate::state::nflog::NodeHash::named(name) == node_hash).cloned(),
             unsent: 0,
         });
 

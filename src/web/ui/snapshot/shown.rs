@@ -113,8 +113,8 @@ impl ShownAlert {
         let hash = AlertHash::of(self.labels());
         let LastStatus::Fired(fired) = entry?.status(hash) else { return None };
 
-        let fact = AlertSnapshot::of(&self.entry.lock(), hash, now);
-        (Dedup::new(entry, None, now).dedup_status(&fact).0 != DedupStatus::NewFiring).then_some(fired.requested_at)
+        let snapshot = AlertSnapshot::of(&self.entry.lock(), hash, now);
+        (Dedup::new(entry, None, now).dedup_status(&snapshot).0 != DedupStatus::NewFiring).then_some(fired.requested_at)
     }
 
     /// Returns the alert's state in a group that is `muted` or not. A silence takes precedence, then an inhibition.

@@ -87,8 +87,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     }
 
     let now = request.time.now;
-    let account = MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
-    let gaps = gaps(&request.time, &account);
+    let history = MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+    let gaps = gaps(&request.time, &history);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
 
@@ -106,14 +106,14 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         unusable_paging,
         ignored_parts,
         ignored_paging,
-        table: receivers::table(cx, &account, node.dispatcher),
+        table: receivers::table(cx, &history, node.dispatcher),
         may_test,
         expected,
         expected_paging,
-        since: if account.from <= now - RECENT {
+        since: if history.from <= now - RECENT {
             html!("last 24 h")
         } else {
-            html!("since {}", request.time.short(account.from))
+            html!("since {}", request.time.short(history.from))
         },
         note: (!gaps.is_empty()).then(|| Html::of(html::Prose(&gaps.join(" ")))),
         flags,

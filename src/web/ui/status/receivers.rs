@@ -75,7 +75,7 @@ struct Attempts {
     /// The time of the newest attempt, and its error if it failed.
     last: Option<(Time, Option<String>)>,
     /// The time and cause of each delivery that was not sent as configured, oldest first.
-    faults: Vec<(Time, Box<str>)>,
+    degradations: Vec<(Time, Box<str>)>,
     /// The number of firings that were never delivered.
     given_up: usize,
     /// Whether a delivery is failing on this node now, even if those of other groups succeed.
@@ -89,7 +89,7 @@ impl Default for Attempts {
             failed: [0; SLOTS],
             took: Vec::new(),
             last: None,
-            faults: Vec::new(),
+            degradations: Vec::new(),
             given_up: 0,
             is_stuck: false,
         }
@@ -104,7 +104,7 @@ impl Attempts {
     /// Returns the sort key: failing integrations first, then those with degraded, lost or failed deliveries, then
     /// those that send most.
     fn rank(&self) -> (bool, bool, bool, Reverse<usize>) {
-        let is_whole = self.faults.is_empty() && self.given_up == 0;
+        let is_whole = self.degradations.is_empty() && self.given_up == 0;
         (!self.fails(), is_whole, self.failed == [0; SLOTS], Reverse(self.sent.iter().sum()))
     }
 
@@ -120,8 +120,8 @@ impl Attempts {
         if self.given_up > 0 {
             return tag("warn", "warn", format!("{} never delivered", number(self.given_up)));
         }
-        if !self.faults.is_empty() {
-            return tag("warn", "warn", format!("{} not as configured", number(self.faults.len())));
+        if !self.degradations.is_empty() {
+            return tag("warn", "warn", format!("{} not as configured", number(self.degradations.len())));
         }
         if failed > 0 {
             return tag("warn", "half", format!("{} failed before", number(failed)));
@@ -149,9 +149,9 @@ impl Attempts {
         };
         let last = html!("{} {}", time.short(*at), Shown(&words));
 
-        let Some((fault_at, fault)) = self.faults.last() else { return last };
-        let fault = html!("{} {}", time.short(*fault_at), Shown(&cut(fault, 200)));
-        if fault_at == at { fault } else { html!("{}<br>{}", last, fault) }
+        let Some((degraded_at, degradation)) = self.degradations.last() else { return last };
+        let degradation = html!("{} {}", time.short(*degraded_at), Shown(&cut(degradation, 200)));
+        if degraded_at == at { degradation } else { html!("{}<br>{}", last, degradation) }
     }
 }
 
@@ -163,25 +163,25 @@ fn slot_of(now: Time, at: Time) -> usize {
     (SLOTS - 1).saturating_sub(usize::try_from((now - at).num_minutes() / 30).unwrap_or(0))
 }
 
-fn attempts(account: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
+fn attempts(history: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
     let key = |target: &Target| {
         (target.receiver.clone(), format!("{}[{}]", target.integration.kind, target.integration.index))
     };
 
     let mut all: BTreeMap<Key, Attempts> = BTreeMap::new();
-    for notified in &account.notifications {
+    for notified in &history.notifications {
         let entry = all.entry(key(&notified.target)).or_default();
         entry.sent[slot_of(now, notified.at)] += 1;
         entry.took.extend(notified.took);
         entry.last = Some((notified.at, None));
-        entry.faults.extend(notified.degradation.clone().map(|fault| (notified.at, fault)));
+        entry.degradations.extend(notified.degradation.clone().map(|degradation| (notified.at, degradation)));
     }
 
-    for lost in &account.never_delivered {
+    for lost in &history.never_delivered {
         all.entry(key(&lost.target)).or_default().given_up += 1;
     }
 
-    for failure in &account.failures {
+    for failure in &history.failures {
         let entry = all.entry(key(&failure.target)).or_default();
         // Only the first and last time are known, so spread the attempts evenly between them.
         let covered = entry.failed.get_mut(slot_of(now, failure.from)..=slot_of(now, failure.last)).unwrap_or_default();
@@ -200,17 +200,17 @@ fn attempts(account: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
 
 /// Builds the requested page of the table. The whole table has a row for each integration of each receiver, including
 /// those that sent nothing.
-pub fn table(cx: &Context<'_>, account: &MergedHistory, dispatcher: &Dispatcher) -> Table {
+pub fn table(cx: &Context<'_>, history: &MergedHistory, dispatcher: &Dispatcher) -> Table {
     let time = &cx.request.time;
     let record = if cx.shadow().is_some() {
         Record::OfShadow
-    } else if account.gaps.iter().any(|gap| matches!(gap, Gap::Node(..))) {
+    } else if history.gaps.iter().any(|gap| matches!(gap, Gap::Node(..))) {
         Record::Partial
     } else {
         Record::Whole
     };
 
-    let mut attempts = attempts(account, time.now);
+    let mut attempts = attempts(history, time.now);
     for (key, _) in dispatcher.failing_deliveries() {
         let name = format!("{}[{}]", key.integration, key.index);
         attempts.entry((key.receiver, name)).or_default().is_stuck = true;
@@ -316,7 +316,11 @@ mod tests {
             (good(), Record::Partial, "failures not known"),
             (good(), Record::OfShadow, "would have sent"),
             (Attempts { took: Vec::new(), ..good() }, Record::Whole, "failures not known"),
-            (Attempts { faults: vec![(noon(), "refused".into())], ..good() }, Record::Whole, "1 not as configured"),
+            (
+                Attempts { degradations: vec![(noon(), "refused".into())], ..good() },
+                Record::Whole,
+                "1 not as configured",
+            ),
             (Attempts { given_up: 2, ..good() }, Record::Whole, "2 never delivered"),
             (Attempts { failed: [1; SLOTS], ..good() }, Record::Whole, "48 failed before"),
             (Attempts { is_stuck: true, ..good() }, Record::Whole, "failing"),

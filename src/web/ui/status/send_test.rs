@@ -54,7 +54,8 @@ pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
     let by_integration = report.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index));
     let attempts: Vec<TestAttempt> = by_integration.filter_map(|attempts| attempts.last().cloned()).collect();
     let any = |outcome| attempts.iter().any(|attempt| attempt.outcome == outcome);
-    let has_fault = attempts.iter().any(|attempt| attempt.outcome == TestOutcome::Sent && !attempt.message.is_empty());
+    let is_degraded =
+        attempts.iter().any(|attempt| attempt.outcome == TestOutcome::Sent && !attempt.message.is_empty());
 
     let named = |attempt: &TestAttempt| {
         let indexed = format!("{}[{}]", attempt.integration, attempt.index);
@@ -65,7 +66,7 @@ pub async fn submit(cx: &Context<'_>, tester: Option<&TestReceiver>) -> Answer {
         receiver: report.receiver.clone(),
         is_resolved,
         any_sent: any(TestOutcome::Sent),
-        is_partial: any(TestOutcome::Failed) || has_fault,
+        is_partial: any(TestOutcome::Failed) || is_degraded,
         attempts: attempts.iter().map(named).collect(),
     };
     render(StatusCode::OK, &page)

@@ -174,7 +174,7 @@ async fn an_alert_that_fires_after_the_page_was_loaded_is_not_acknowledged_and_t
 }
 
 #[tokio::test]
-async fn several_teams_and_heartbeats_are_acknowledged_only_after_a_question() {
+async fn several_teams_and_heartbeats_are_acknowledged_only_after_a_confirmation() {
     let browser = Browser::new();
     let of = |team| [("alertname", "A"), ("team", team)];
     browser.post_labels(&[&of("a"), &of("b"), &[("alertname", "Watchdog")]]).await;

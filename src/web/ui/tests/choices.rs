@@ -49,7 +49,7 @@ async fn several_expired_silences_come_back_as_they_were() {
 }
 
 #[tokio::test]
-async fn a_chosen_zone_is_that_of_all_pages_but_not_of_a_form_that_was_open() {
+async fn a_chosen_zone_applies_to_all_pages_but_not_to_a_form_that_was_already_open() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;
     browser.cookies.borrow_mut().push(("carillon_tz".into(), "Asia%2FKolkata".into()));
@@ -173,7 +173,13 @@ async fn the_cluster_page_shows_alertmanagers_and_a_configured_node_that_has_lef
     let members = vec![member(0), MemberStatus { program: Program::Alertmanager, ..member(1) }];
     let left = Some(("<n2>".to_owned(), std::time::Duration::from_secs(60)));
     let absent = vec![MemberlessAddress { address: "127.0.0.1:9413".parse().unwrap(), left }];
-    let cluster = ClusterStatus { name: Some("n0".into()), settled: true, members, absent, ..ClusterStatus::default() };
+    let cluster = ClusterStatus {
+        name: Some("n0".into()),
+        settled: true,
+        members,
+        memberless: absent,
+        ..ClusterStatus::default()
+    };
 
     let page = Browser::of(clustered_api(CONFIG, cluster), &WebOptions::default(), "").page("/cluster").await;
     for part in [

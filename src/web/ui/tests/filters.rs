@@ -20,7 +20,7 @@ fn terms(page: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn the_reading_does_not_depend_on_what_fires() {
+async fn a_filter_is_parsed_the_same_whatever_alerts_fire() {
     let browser = Browser::new();
 
     for firing in [None, Some("db disk"), Some("db")] {

@@ -31,7 +31,7 @@ async fn a_long_group_shows_its_critical_rows_and_a_few_different_others() {
 }
 
 #[tokio::test]
-async fn heartbeats_leave_the_wall_all_clear_and_their_absence_does_not() {
+async fn the_wall_is_all_clear_with_heartbeats_but_not_with_an_alert_that_one_is_missing() {
     let browser = with_alerts(&["Watchdog severity=none", "InfoInhibitor", "DeadMansSwitch severity=critical"]).await;
     let wall = browser.page("/alerts?wall=1").await;
     assert_eq!(texts(&wall, "verdict", "</h2>"), ["Nothing is firing, except heartbeats."]);
@@ -46,7 +46,7 @@ async fn heartbeats_leave_the_wall_all_clear_and_their_absence_does_not() {
 }
 
 #[tokio::test]
-async fn a_quiet_list_says_what_it_covers() {
+async fn an_empty_list_says_if_it_holds_only_for_this_node_or_filter() {
     let over = json!([{"labels": {"alertname": "A"}, "endsAt": "2020-01-01T01:00:00Z"}]).to_string();
     let alive = 1;
     let down = 5;

@@ -119,7 +119,7 @@ async fn silences_are_found_by_several_terms() {
 }
 
 #[tokio::test]
-async fn a_typed_duration_counts_until_a_button_is_chosen() {
+async fn a_typed_duration_applies_unless_a_button_is_chosen_later() {
     for (query, field, value, hours) in [
         ("", "for", "3d", 72),
         ("", "for", " ", 2),
@@ -154,7 +154,7 @@ async fn a_wrong_duration_saves_nothing_and_stays_in_its_field() {
 }
 
 #[tokio::test]
-async fn serious_and_unknown_severities_are_not_lost_among_notes() {
+async fn serious_and_unknown_severities_stay_visible_among_many_info_alerts() {
     let config = "{route: {receiver: a, group_wait: 1h}, receivers: [{name: a, webhook_configs: [{url: 'http://127.0.0.1:1'}]}]}";
     let browser = Browser::of(crate::web::api::testing::api(config), &WebOptions::default(), "");
     let serious = [("Outage", "Critical"), ("Quake", "P1"), ("Riddle", "odd")];

@@ -142,7 +142,7 @@ async fn a_silenced_alert_keeps_its_severity_and_offers_to_extend_or_end_the_sil
 }
 
 #[tokio::test(start_paused = true)]
-async fn acknowledged_groups_count_as_firing_and_keep_their_place() {
+async fn acknowledged_groups_count_as_firing_and_keep_their_position() {
     let browser = with_alerts(&["A", "B severity=critical", "C"]).await;
     for (name, comment) in [("A", "ACK! <disk> ordered"), ("B", "ACK! acknowledged"), ("C", "see ACK!")] {
         silence(&browser, "alertname", name, comment).await;
@@ -202,7 +202,7 @@ async fn the_filter_bar_explains_what_it_cannot_do() {
 }
 
 #[tokio::test]
-async fn a_new_server_shows_its_address() {
+async fn a_server_without_alerts_shows_its_url_in_the_setup_instructions() {
     let page = Browser::new().page("/alerts").await;
     assert!(page.contains("['am.example']\n    scheme: https\n    path_prefix: /path<"), "{page}");
     assert!(page.contains("--alertmanager.url=https://am.example/path<"));
@@ -236,7 +236,7 @@ async fn a_group_of_one_is_one_row() {
 }
 
 #[tokio::test]
-async fn fewer_values_are_counted_if_they_are_long() {
+async fn a_facet_shows_fewer_values_if_they_are_long() {
     let alerts: Vec<String> = (0..12).map(|n| format!("A pod={n} node=ip-10-2-3-{}.ec2.internal", n % 6)).collect();
     let page = with_alerts(&alerts.iter().map(String::as_str).collect::<Vec<_>>()).await.page("/alerts").await;
     assert!(texts(&page, "facets", "</nav>")[0].ends_with("and 4 more"), "{page}");

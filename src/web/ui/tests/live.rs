@@ -13,10 +13,10 @@ fn ids(text: &str, mark: &str) -> Vec<String> {
 /// Returns the URL of the live update of `page`, for a browser that shows the groups and alerts in the HTML `shown`.
 fn live(page: &str, shown: &str) -> String {
     let form = page.split("<form id=\"alert-list\"").nth(1).unwrap().split('>').next().unwrap();
-    let address = resolved("/alerts", &attribute(form, "data-live").unwrap());
+    let url = resolved("/alerts", &attribute(form, "data-live").unwrap());
     format!(
-        "{address}{}groups={}&alerts={}",
-        if address.contains('?') { '&' } else { '?' },
+        "{url}{}groups={}&alerts={}",
+        if url.contains('?') { '&' } else { '?' },
         ids(shown, "data-g").join("."),
         ids(shown, "data-a").join(".")
     )

@@ -20,7 +20,7 @@ async fn with_sample() -> Browser {
 }
 
 #[tokio::test]
-async fn a_lesser_severity_keeps_its_word_and_stays_below_the_top_one() {
+async fn a_lower_severity_keeps_its_name_and_sorts_below_the_highest() {
     for (top, lesser) in [("critical", "high"), ("critical", "major"), ("Critical", "error"), ("P0", "P1")] {
         let mut alerts = vec![format!("DatabaseDown severity={top}")];
         alerts.extend((0..8).map(|n| format!("Backlog pod={n} severity={lesser}")));
@@ -173,7 +173,7 @@ async fn with_exporters() -> Browser {
 }
 
 #[tokio::test]
-async fn the_head_of_a_group_names_the_thing_that_its_alerts_share() {
+async fn the_head_of_a_group_shows_the_labels_that_its_alerts_share() {
     let browser = with_exporters().await;
     for (name, shared) in [
         ("KafkaConsumerLag", &["consumergroup=billing-writer topic=orders.v2"][..]),
@@ -192,7 +192,7 @@ async fn the_head_of_a_group_names_the_thing_that_its_alerts_share() {
 }
 
 #[tokio::test]
-async fn a_shared_instance_leaves_room_for_the_thing() {
+async fn a_shared_instance_label_does_not_push_out_the_affected_object() {
     let browser = with_exporters().await;
 
     let page = browser.page("/alerts?filter=alertname%3DKafkaConsumerStalled").await;

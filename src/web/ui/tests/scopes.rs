@@ -52,8 +52,8 @@ async fn later_alerts_are_named_by_the_dropped_labels_too() {
     let editor = browser.page(&resolved("/alerts", &group.unwrap())).await;
     assert_eq!(scopes(&editor)[1], "Also later ones like them, on any node");
 
-    let question = browser.page(&format!("/silences/acknowledge?from={}", id(&not_ready("worker-1")))).await;
-    assert!(question.contains("later ones like them, on any instance or node</label>"), "{question}");
+    let confirmation = browser.page(&format!("/silences/acknowledge?from={}", id(&not_ready("worker-1")))).await;
+    assert!(confirmation.contains("later ones like them, on any instance or node</label>"), "{confirmation}");
 }
 
 #[tokio::test]

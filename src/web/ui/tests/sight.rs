@@ -14,7 +14,7 @@ fn buttons(page: &str, class: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_closed_group_has_only_links_to_pages_that_ask() {
+async fn a_closed_group_has_only_links_to_confirmation_pages() {
     for comment in [None, Some("swap"), Some("ACK!")] {
         let browser = with_alerts(&["A severity=critical", "A severity=warning"]).await;
         browser.cookies.borrow_mut().push(("carillon_author".into(), "minh".into()));
@@ -33,7 +33,7 @@ async fn a_closed_group_has_only_links_to_pages_that_ask() {
 }
 
 #[tokio::test]
-async fn a_silence_that_has_gained_an_alert_is_extended_or_ended_only_after_a_question() {
+async fn a_silence_that_has_gained_an_alert_is_extended_or_ended_only_after_a_confirmation() {
     let browser = with_alerts(&["A pod=1"]).await;
     silence(&browser, "alertname", "A", "swap").await;
     let end = || browser.api.silences.all()[0].ends_at;
@@ -58,7 +58,7 @@ async fn a_silence_that_has_gained_an_alert_is_extended_or_ended_only_after_a_qu
 }
 
 #[tokio::test]
-async fn a_colleagues_acknowledgement_ends_only_after_a_question() {
+async fn a_colleagues_acknowledgement_ends_only_after_a_confirmation() {
     let browser = with_alerts(&["A pod=1", "A pod=2"]).await;
     silence(&browser, "alertname", "A", "ACK!").await;
     let theirs = format!("/silences/expire?id={}", browser.api.silences.all()[0].id);
@@ -69,11 +69,11 @@ async fn a_colleagues_acknowledgement_ends_only_after_a_question() {
 
     let hand_back = buttons(&browser.page("/alerts?filter=pod%3D1").await, "g-acts");
     assert_eq!(press(&browser, &hand_back[0], &[]).await.status, 303);
-    let question = press(&browser, &theirs, &[]).await.text;
-    assert!(question.contains("Somebody else is on it: <bdi>minh"), "{question}");
+    let confirmation = press(&browser, &theirs, &[]).await.text;
+    assert!(confirmation.contains("Somebody else is on it: <bdi>minh"), "{confirmation}");
     assert_eq!(browser.silences(State::Active), ["alertname=\"A\""]);
 
-    let (action, form) = fields(&question, "method=\"post\"");
+    let (action, form) = fields(&confirmation, "method=\"post\"");
     browser.post(&resolved("/", &action), &form).await;
     assert_eq!(browser.silences(State::Active), [""; 0]);
 }

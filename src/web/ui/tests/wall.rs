@@ -92,7 +92,7 @@ async fn a_storm_of_one_name_folds_no_other_name_and_nothing_lesser_is_shown_bes
 }
 
 #[tokio::test]
-async fn in_tiles_by_name_the_critical_hosts_get_the_room_that_is_left() {
+async fn tiles_by_alertname_give_the_spare_lines_to_critical_alerts() {
     let browser = with_route("group_by: [alertname]");
     for (name, severity) in [("Down", "critical"), ("Note", "info")] {
         for n in 0..20 {
@@ -119,7 +119,7 @@ async fn a_filtered_wall_without_a_firing_alert_has_a_headline() {
 }
 
 #[tokio::test]
-async fn no_all_clear_follows_a_heartbeat_that_has_run_out() {
+async fn an_expired_heartbeat_replaces_the_all_clear_with_a_warning() {
     let browser = with_route("group_by: [namespace]");
     let warnings = async |path: &str| texts(&browser.page(path).await, "verdict w", "</h2>");
     let warning = ["Watchdog has run out. Alerts may be missing."];
@@ -146,7 +146,7 @@ async fn no_all_clear_follows_a_heartbeat_that_has_run_out() {
 }
 
 #[tokio::test]
-async fn a_silence_dismisses_a_heartbeat_that_has_run_out() {
+async fn a_silence_dismisses_the_warning_about_an_expired_heartbeat() {
     let browser = with_route("group_by: [namespace]");
     run_out(&browser, json!({"alertname": "Watchdog", "cluster": "old"})).await;
     silence(&browser, "cluster", "old", "taken down").await;
@@ -155,7 +155,7 @@ async fn a_silence_dismisses_a_heartbeat_that_has_run_out() {
 }
 
 #[tokio::test]
-async fn an_expected_alert_that_has_run_out_is_named_until_its_alarm_is() {
+async fn an_expired_expected_alert_is_reported_until_its_missing_alert_fires() {
     let browser = with_route("routes: [{matchers: [alertname=ExpectedAlertMissing, expected=Backup]}]");
     run_out(&browser, json!({"alertname": "Backup"})).await;
     assert!(browser.page("/alerts?wall=1").await.contains("Backup has run out."));

@@ -29,7 +29,7 @@ async fn answer(browser: &Browser, alert: &str) -> Value {
     serde_json::from_str(&browser.page(&format!("{}?format=json", path_of(alert))).await).unwrap()
 }
 
-async fn misses(routes: &str, alert: &str) -> Vec<String> {
+async fn mismatches(routes: &str, alert: &str) -> Vec<String> {
     let browser = site(&format!("route: {{receiver: chat, routes: [{routes}]}}\n{RECEIVERS}"), &[alert]).await;
     let answer = answer(&browser, alert).await;
 
@@ -43,22 +43,22 @@ async fn a_forgotten_continue_is_named_and_no_label_is_blamed_for_it() {
                   {matchers: [tier=payments], receiver: pager}";
 
     assert_eq!(
-        misses(routes, "A team=db severity=critical").await,
+        mismatches(routes, "A team=db severity=critical").await,
         ["Not to pager: its route matches, but team=db comes first and has no continue."]
     );
     assert_eq!(
-        misses(routes, "A team=db severity=warning").await,
+        mismatches(routes, "A team=db severity=warning").await,
         ["Not to pager: its route needs severity=critical. Even then, team=db comes first and has no continue."]
     );
-    assert_eq!(misses(routes, "A severity=warning").await, ["Not to pager: its route needs severity=critical."]);
+    assert_eq!(mismatches(routes, "A severity=warning").await, ["Not to pager: its route needs severity=critical."]);
 }
 
 #[tokio::test]
-async fn each_route_in_the_way_is_named_at_any_depth() {
+async fn each_earlier_route_that_takes_the_alert_is_named_at_any_depth() {
     let routes = "{matchers: [team=db]}, {matchers: [dc=x], routes: [{receiver: mail}, {receiver: pager}]}";
 
     assert_eq!(
-        misses(routes, "A team=db dc=x").await,
+        mismatches(routes, "A team=db dc=x").await,
         [
             "Not to mail: its route matches, but team=db comes first and has no continue.",
             "Not to pager: its route matches, but team=db, the route to mail without matchers come first and have no \
@@ -68,10 +68,10 @@ async fn each_route_in_the_way_is_named_at_any_depth() {
 }
 
 #[tokio::test]
-async fn a_route_that_the_new_label_would_leave_is_not_in_the_way() {
+async fn an_earlier_route_is_not_blamed_if_the_needed_label_would_not_match_it() {
     let routes = "{matchers: [team=db]}, {matchers: [team=web], receiver: mail}";
 
-    assert_eq!(misses(routes, "A team=db").await, ["Not to mail: its route needs team=web."]);
+    assert_eq!(mismatches(routes, "A team=db").await, ["Not to mail: its route needs team=web."]);
 }
 
 #[tokio::test]
@@ -95,7 +95,7 @@ async fn an_inhibition_names_what_tells_its_source_from_the_alert() {
 }
 
 #[tokio::test]
-async fn a_source_that_only_lacks_a_label_is_named_by_that() {
+async fn an_inhibiting_alert_that_only_lacks_a_label_is_named_by_the_missing_label() {
     let rule = r#"{source_matchers: ['zone=""'], target_matchers: ['zone!=""']}"#;
     let config = format!("route: {{receiver: chat}}\ninhibit_rules: [{rule}]\n{RECEIVERS}");
     let browser = site(&config, &["Down dc=x", "Down dc=x zone=1"]).await;

@@ -126,9 +126,9 @@ impl Checks {
     }
 
     /// Returns the checks that belong to `firing`, oldest first.
-    pub fn of(&self, past: &AlertTimeline, firing: &Firing) -> Vec<&Check> {
+    pub fn of(&self, timeline: &AlertTimeline, firing: &Firing) -> Vec<&Check> {
         let starts =
-            self.by_start.range(firing.start..).take_while(|(start, _)| past.firing_at(**start) == Some(firing));
+            self.by_start.range(firing.start..).take_while(|(start, _)| timeline.firing_at(**start) == Some(firing));
         let mut checks: Vec<&Check> = starts.flat_map(|(_, checks)| checks).collect();
         checks.sort_by_key(|check| check.at);
         checks

@@ -162,9 +162,11 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
                 small.push(html!("shortened text"));
             }
 
-            let fault = error(decision);
-            small.extend(fault.map(|fault| html!("not sent as configured: {}", Shown(&cut(fault, 200)))));
-            let icon = if fault.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
+            let degradation = error(decision);
+            small.extend(
+                degradation.map(|degradation| html!("not sent as configured: {}", Shown(&cut(degradation, 200)))),
+            );
+            let icon = if degradation.is_some() { Icon("ok", "warn") } else { Icon("ok", "good") };
             (
                 icon,
                 html!(
@@ -288,7 +290,7 @@ pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (
             (word, html!(": {} by {}", word, join(links, ", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
-            let href = cx.request.to(&format!("why/{source}")).done();
+            let href = cx.request.to(&format!("why/{source}")).build();
             // The log has only the rule's index, which may belong to another rule after a reload.
             let current = cx.config.inhibit_rules.get(*rule as usize).filter(|current| {
                 let is_source = |labels| current.source.iter().all(|matcher| matcher.matches(labels));
@@ -312,7 +314,7 @@ pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (
 /// A link with the silence's comment and author, or its id if it is no longer retained.
 pub fn silence(cx: &Context<'_>, id: &str) -> Html {
     let Some(silence) = cx.silence(id) else { return html!("{} (deleted since)", Shown(&cut(id, 8))) };
-    let href = cx.request.to(&format!("silences/{}", escaped(id))).done();
+    let href = cx.request.to(&format!("silences/{}", escaped(id))).build();
     html!("<a href=\"{}\">{}</a>", href, silence_summary(&silence))
 }
 

@@ -18,7 +18,7 @@ use crate::{
 impl Explanation<'_> {
     pub(super) fn ended(&self) -> Verdict {
         let last = self.last_deliveries();
-        let mut texts = self.missing_pages();
+        let mut texts = self.undelivered_reasons();
         texts.extend(last.iter().map(|(target, (_, tag))| html!("{}: {}", target, tag)));
 
         if !self.dropped.is_empty() {
@@ -42,13 +42,13 @@ impl Explanation<'_> {
         let (unsent_texts, unsent): (Vec<_>, Vec<_>) = self.unsent_ends().into_iter().unzip();
         texts.splice(0..0, unsent_texts);
 
-        let may_stay_open = unsent.contains(&UnsentEnd::NotKnown) || !self.left_by_edits().is_empty();
+        let may_stay_open = unsent.contains(&UnsentEnd::NotKnown) || !self.moved_by_reloads().is_empty();
         let (class, icon) = if last.values().any(|(has_failed, _)| *has_failed) {
             (" c", Icon("fail", "crit"))
         } else if unsent.contains(&UnsentEnd::Due) {
             title.push(" That is not notified yet.");
             (" w", Icon("wait", "warn"))
-        } else if may_stay_open || !self.faults().is_empty() {
+        } else if may_stay_open || !self.degradations().is_empty() {
             (" w", Icon("warn", "f warn"))
         } else if self.has_reached_all() {
             ("", Icon("ok", "good"))
@@ -69,14 +69,14 @@ impl Explanation<'_> {
     }
 
     fn has_reached_all(&self) -> bool {
-        let is_whole = self.account.gaps.iter().all(|gap| *gap == Gap::Short);
-        is_whole && self.last_fates().next().is_some() && self.last_fates().all(|fate| fate.outcome.is_ok())
+        let is_whole = self.history.gaps.iter().all(|gap| *gap == Gap::Short);
+        is_whole && self.last_outcomes().next().is_some() && self.last_outcomes().all(|outcome| outcome.result.is_ok())
     }
 
     /// Returns sentences on why integrations were not notified of the last firing.
-    fn missing_pages(&self) -> Vec<Html> {
-        if let Some(fate) = self.last_fates().next() {
-            return story::reasons(self.cx, self.fates, &fate.firing)
+    fn undelivered_reasons(&self) -> Vec<Html> {
+        if let Some(outcome) = self.last_outcomes().next() {
+            return story::reasons(self.cx, self.outcomes, &outcome.firing)
                 .iter()
                 .map(|reason| html!("{}.", reason))
                 .collect();
@@ -98,7 +98,7 @@ impl Explanation<'_> {
     fn held(&self) -> Option<Html> {
         let time = &self.request.time;
         let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;
-        if self.account.notifications.iter().any(|sent| sent.at >= end && sent.resolved.contains(&self.fingerprint)) {
+        if self.history.notifications.iter().any(|sent| sent.at >= end && sent.resolved.contains(&self.fingerprint)) {
             return None;
         }
 
@@ -118,7 +118,7 @@ impl Explanation<'_> {
     /// For each integration: whether the last delivery of the last firing failed, and a tag that says what happened.
     fn last_deliveries(&self) -> BTreeMap<Html, (bool, Html)> {
         let mut last = BTreeMap::new();
-        for event in self.account.events(self.fingerprint, &[]) {
+        for event in self.history.events(self.fingerprint, &[]) {
             let (target, at, has_failed, words) = match event.what {
                 What::Notified(sent, ..) if !sent.cut.is_empty() => {
                     (&sent.target, sent.at, true, "cut from the message")
@@ -133,7 +133,7 @@ impl Explanation<'_> {
                 What::NeverDelivered(lost) => (&lost.target, lost.start, true, "never delivered"),
                 _ => continue,
             };
-            if self.record.past.firing_at(at) != self.last_firing() {
+            if self.record.timeline.firing_at(at) != self.last_firing() {
                 continue;
             }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{
     checks::Check,
-    fates::{Addressee, Fate, Record},
+    fates::{Addressee, FiringOutcome, Record},
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels},
@@ -36,7 +36,7 @@ pub struct Explanation<'s> {
     /// The routes that the alert matches under the current configuration.
     pub routes: &'s [Arc<Route>],
     pub record: &'s Record<'s>,
-    pub fates: &'s [Fate],
+    pub outcomes: &'s [FiringOutcome],
     /// Whether the alert is held: it has expired here, but may still fire because this node may have missed a post.
     pub is_held: bool,
     /// Sentences on the limit that may have dropped the alert from the store. Empty if there is none.
@@ -45,7 +45,7 @@ pub struct Explanation<'s> {
     pub shown: Option<&'s ShownAlert>,
     /// The alert's groups, each with the status of its integrations.
     pub groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
-    pub account: &'s MergedHistory,
+    pub history: &'s MergedHistory,
     /// The newest decisions of all nodes.
     pub found: &'s Page,
 }
@@ -54,7 +54,7 @@ pub struct Explanation<'s> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Got {
     /// It was notified, for the first time at this time.
-    Page(Time),
+    Notified(Time),
     /// It got only notifications from which a limit had cut the alert.
     Cut,
     Nothing,
@@ -62,19 +62,19 @@ pub enum Got {
 
 impl Explanation<'_> {
     pub fn last_firing(&self) -> Option<&Firing> {
-        self.record.past.firings.last()
+        self.record.timeline.firings.last()
     }
 
-    pub fn last_fates(&self) -> impl Iterator<Item = &Fate> {
-        self.fates.iter().filter(|fate| Some(&fate.firing) == self.last_firing())
+    pub fn last_outcomes(&self) -> impl Iterator<Item = &FiringOutcome> {
+        self.outcomes.iter().filter(|outcome| Some(&outcome.firing) == self.last_firing())
     }
 
     pub fn last_checks(&self) -> Vec<&Check> {
-        self.last_firing().map(|firing| self.record.checks.of(self.record.past, firing)).unwrap_or_default()
+        self.last_firing().map(|firing| self.record.checks.of(self.record.timeline, firing)).unwrap_or_default()
     }
 
-    pub fn last_pages(&self) -> impl Iterator<Item = &Notified> {
-        self.last_firing().into_iter().flat_map(|firing| self.record.pages(firing))
+    pub fn last_notifications(&self) -> impl Iterator<Item = &Notified> {
+        self.last_firing().into_iter().flat_map(|firing| self.record.notifications(firing))
     }
 
     /// Whether the current configuration was in force during all of the last firing.
@@ -88,10 +88,10 @@ impl Explanation<'_> {
         let Some(last) = integration.notified_firing() else { return Got::Nothing };
 
         let to = addressee(group, integration);
-        match self.last_fates().find(|fate| fate.to == to).map(|fate| &fate.outcome) {
-            Some(Ok(first)) => Got::Page(*first),
+        match self.last_outcomes().find(|outcome| outcome.to == to).map(|outcome| &outcome.result) {
+            Some(Ok(first)) => Got::Notified(*first),
             Some(Err(_)) => Got::Cut,
-            None => Got::Page(last),
+            None => Got::Notified(last),
         }
     }
 
@@ -99,7 +99,7 @@ impl Explanation<'_> {
     /// failed.
     pub fn has_firing(&self, group: &Group, integration: &IntegrationStatus) -> bool {
         let accepted_at = self.alert.as_ref().map(|alert| alert.accepted_at);
-        integration.notified_firing() >= accepted_at && matches!(self.got(group, integration), Got::Page(_))
+        integration.notified_firing() >= accepted_at && matches!(self.got(group, integration), Got::Notified(_))
     }
 }
 

@@ -38,11 +38,11 @@ pub struct Addressee {
     pub integration: Option<Slot>,
 }
 
-pub struct Fate {
+pub struct FiringOutcome {
     pub firing: Firing,
     pub to: Addressee,
     /// The time of the first delivery, or the reason why there was none.
-    pub outcome: Result<Time, Html>,
+    pub result: Result<Time, Html>,
 }
 
 impl Addressee {
@@ -66,8 +66,8 @@ impl Addressee {
 }
 
 /// Adds the current firing of `alert` to `history`, or updates its end, since no flush may have recorded that yet.
-pub fn add_present(account: &mut MergedHistory, alert: &Alert, is_over: bool) {
-    let past = account.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
+pub fn add_present(history: &mut MergedHistory, alert: &Alert, is_over: bool) {
+    let timeline = history.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
         labels: alert.labels.clone(),
         firings: Vec::new(),
         mutes: Vec::new(),
@@ -76,19 +76,19 @@ pub fn add_present(account: &mut MergedHistory, alert: &Alert, is_over: bool) {
 
     let start = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
     let end = if is_over { alert.ends_at } else { None };
-    match past.firings.last_mut() {
+    match timeline.firings.last_mut() {
         Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.last_seen) => {
             last.end = end
         }
-        _ => past.firings.push(Firing { start, end, last_seen: start, is_exact: true }),
+        _ => timeline.firings.push(Firing { start, end, last_seen: start, is_exact: true }),
     }
 }
 
 /// The recorded history of one alert, with what is needed to explain it.
 pub struct Record<'a> {
     pub cx: &'a Context<'a>,
-    pub account: &'a MergedHistory,
-    pub past: &'a AlertTimeline,
+    pub history: &'a MergedHistory,
+    pub timeline: &'a AlertTimeline,
     pub checks: &'a Checks,
     /// The routes that the alert matches under the current configuration.
     pub routes: &'a [Arc<Route>],
@@ -102,24 +102,24 @@ pub struct Record<'a> {
 impl Record<'_> {
     /// Returns the outcome of each firing for each integration, oldest first. A firing that has not ended has outcomes
     /// only for the integrations that were sent a notification for it.
-    pub fn fates(&self) -> Vec<Fate> {
-        let firings = &self.past.firings;
-        let mut fates = Vec::new();
+    pub fn outcomes(&self) -> Vec<FiringOutcome> {
+        let firings = &self.timeline.firings;
+        let mut outcomes = Vec::new();
         for (index, firing) in firings.iter().enumerate().skip(firings.len().saturating_sub(FIRINGS_MAX)) {
             let end = firing.end.or(firings.get(index + 1).map(|next| next.start));
-            let checks = self.checks.of(self.past, firing);
+            let checks = self.checks.of(self.timeline, firing);
 
             for to in self.addressees(firing, &checks) {
                 let mut its_checks = checks.clone();
                 its_checks.retain(|check| check.concerns(&to.receiver, to.integration.as_ref()));
 
                 let unsent = || end.map(|end| Err(self.reason(firing, end, &to, &its_checks)));
-                if let Some(outcome) = self.delivery(firing, &to).or_else(unsent) {
-                    fates.push(Fate { firing: *firing, to, outcome });
+                if let Some(result) = self.delivery(firing, &to).or_else(unsent) {
+                    outcomes.push(FiringOutcome { firing: *firing, to, result });
                 }
             }
         }
-        fates
+        outcomes
     }
 
     /// Whether this node's current configuration was in force during all of `firing`.
@@ -128,9 +128,9 @@ impl Record<'_> {
     }
 
     /// Returns the notifications that included `firing` as firing, oldest first.
-    pub fn pages(&self, firing: &Firing) -> impl Iterator<Item = &Notified> {
-        let all = &self.account.notifications;
-        let start_of = |sent: &Notified| self.past.firing_at(sent.at).map(|its| its.start);
+    pub fn notifications(&self, firing: &Firing) -> impl Iterator<Item = &Notified> {
+        let all = &self.history.notifications;
+        let start_of = |sent: &Notified| self.timeline.firing_at(sent.at).map(|its| its.start);
         let from = all.partition_point(|sent| start_of(sent) < Some(firing.start));
         let until = all.partition_point(|sent| start_of(sent) <= Some(firing.start));
 
@@ -140,8 +140,8 @@ impl Record<'_> {
     /// Returns when `firing` reached this node, or its start if that is unknown. The two differ if a sender backdates
     /// the start, and the decision log has only the start.
     fn arrival(&self, firing: &Firing) -> Time {
-        let is_last = self.past.firings.last() == Some(firing);
-        let first_check = self.checks.of(self.past, firing).first().map(|check| check.at);
+        let is_last = self.timeline.firings.last() == Some(firing);
+        let first_check = self.checks.of(self.timeline, firing).first().map(|check| check.at);
         let latest = first_check.into_iter().chain(firing.end).min();
 
         match self.accepted_at {
@@ -152,9 +152,10 @@ impl Record<'_> {
 
     fn addressees(&self, firing: &Firing, checks: &[&Check]) -> BTreeSet<Addressee> {
         let checked = checks.iter().map(|check| (&check.receiver, check.integration.clone()));
-        let paged = self.pages(firing).map(|sent| (&sent.target.receiver, Some(sent.target.integration.clone())));
+        let notified =
+            self.notifications(firing).map(|sent| (&sent.target.receiver, Some(sent.target.integration.clone())));
         let mut all: BTreeSet<Addressee> = checked
-            .chain(paged)
+            .chain(notified)
             .map(|(receiver, integration)| Addressee { receiver: Arc::clone(receiver), integration })
             .collect();
 
@@ -164,7 +165,7 @@ impl Record<'_> {
                 all.extend(receiver.integrations.iter().map(|one| Addressee::new(&receiver.name, one.kind, one.index)));
             }
         } else {
-            all.retain(|to| self.needs_own_fate(firing, to, checks));
+            all.retain(|to| self.needs_own_outcome(firing, to, checks));
         }
         all
     }
@@ -172,28 +173,28 @@ impl Record<'_> {
     /// Whether `to` gets an outcome of its own for `firing`. The log does not say which integrations a receiver had
     /// while it was muted as a whole. The receiver then stands in for integrations that were seen only after the end,
     /// which may have been added after the firing.
-    fn needs_own_fate(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
+    fn needs_own_outcome(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
         let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
         let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
 
         if to.integration.is_none() {
-            let is_paged = self.pages(firing).any(|sent| sent.target.receiver == to.receiver);
-            return !is_paged && (was_all_muted || its_checks().all(|check| check.integration.is_none()));
+            let is_notified = self.notifications(firing).any(|sent| sent.target.receiver == to.receiver);
+            return !is_notified && (was_all_muted || its_checks().all(|check| check.integration.is_none()));
         }
 
         let saw_firing = its_checks().any(|check| check.integration == to.integration && !check.saw_end());
-        !was_all_muted || saw_firing || self.pages(firing).any(|sent| to.got(sent))
+        !was_all_muted || saw_firing || self.notifications(firing).any(|sent| to.got(sent))
     }
 
     /// Returns when `firing` was first delivered to `to`, or an error text if it was cut from every notification.
     /// Returns `None` if no notification was sent for it.
     fn delivery(&self, firing: &Firing, to: &Addressee) -> Option<Result<Time, Html>> {
-        let pages = || self.pages(firing).filter(|sent| to.got(sent));
-        if let Some(whole) = pages().find(|sent| sent.cut.is_empty()) {
+        let notifications = || self.notifications(firing).filter(|sent| to.got(sent));
+        if let Some(whole) = notifications().find(|sent| sent.cut.is_empty()) {
             return Some(Ok(whole.at));
         }
 
-        let at = self.cx.request.time.clock(pages().last()?.at);
+        let at = self.cx.request.time.clock(notifications().last()?.at);
         Some(Err(html!("it was cut from the message at {}, by {}", at, CUT_BY)))
     }
 
@@ -222,7 +223,7 @@ impl Record<'_> {
         Some(match &check.found {
             Found::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
             Found::GivenUp => html!("it ended before the receiver accepted it"),
-            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, &self.past.labels, by, check.at).1),
+            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, &self.timeline.labels, by, check.at).1),
             Found::Interrupted => html!("the node was stopped at {}, before it had an answer", time.clock(check.at)),
             Found::BackOff => html!("it waited for the receiver’s back-off or rate limit"),
             Found::LeftToPeer => html!("it was left to another node"),
@@ -239,9 +240,9 @@ impl Record<'_> {
     fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
         let is_earlier =
             |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
-        let last = self.account.notifications.iter().rfind(is_earlier)?;
+        let last = self.history.notifications.iter().rfind(is_earlier)?;
 
-        let checks = self.checks.of(self.past, self.past.firing_at(last.at)?);
+        let checks = self.checks.of(self.timeline, self.timeline.firing_at(last.at)?);
         let is_noted = checks.iter().any(|check| {
             matches!(check.found, Found::EndNoted) && check.concerns(&to.receiver, to.integration.as_ref())
         });
@@ -263,14 +264,14 @@ impl Record<'_> {
         if !self.cx.decisions().is_on() {
             return html!("this node keeps no record");
         }
-        if self.account.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) {
+        if self.history.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) {
             return html!("the record is incomplete");
         }
         if !checks.iter().all(|check| check.saw_end()) {
             return html!("the reason is not recorded");
         }
 
-        let all = self.checks.of(self.past, firing);
+        let all = self.checks.of(self.timeline, firing);
         let was_checked_for_others = all.iter().any(|check| check.receiver == to.receiver && !check.saw_end());
         if !was_checked_for_others && let Some((wait, interval)) = self.timers(firing, end, to) {
             return html!(
@@ -298,7 +299,7 @@ impl Record<'_> {
         let were_in_force = self.had_this_config(firing) && timers.all(|other| other == (wait, interval));
 
         let arrival = self.arrival(firing);
-        let is_whole = self.account.from <= arrival && self.account.gaps.iter().all(|gap| *gap == Gap::Short);
+        let is_whole = self.history.from <= arrival && self.history.gaps.iter().all(|gap| *gap == Gap::Short);
         // The decision log has whole seconds.
         let is_short = end - arrival <= wait.max(interval) + TimeDelta::seconds(1);
 

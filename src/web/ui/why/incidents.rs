@@ -46,7 +46,7 @@ impl Explanation<'_> {
     fn messages(&self) -> impl Iterator<Item = Vec<&Notified>> {
         let start = self.last_firing().map(|firing| firing.start);
         let mut all: BTreeMap<_, Vec<&Notified>> = BTreeMap::new();
-        for sent in self.account.notifications.iter().filter(|sent| Some(sent.at) >= start && sent.cut.is_empty()) {
+        for sent in self.history.notifications.iter().filter(|sent| Some(sent.at) >= start && sent.cut.is_empty()) {
             all.entry((&sent.target.receiver, &sent.target.integration, &sent.target.group_key))
                 .or_default()
                 .push(sent);
@@ -84,13 +84,13 @@ impl Explanation<'_> {
 
     /// Whether a configuration change has moved the alert out of the group of `target` before that group saw it
     /// resolve.
-    fn is_left_by_edit(&self, target: &Target) -> bool {
+    fn is_moved_by_reload(&self, target: &Target) -> bool {
         self.route_of(target).is_none() && self.end_checks(target).is_empty()
     }
 
     /// Returns a sentence for each group that lost the alert through a configuration change, and so sends no
     /// "resolved".
-    pub(super) fn left_by_edits(&self) -> Vec<Html> {
+    pub(super) fn moved_by_reloads(&self) -> Vec<Html> {
         let text = |last: &Notified| {
             let change = match self.routes.iter().find(|route| route.receiver == last.target.receiver) {
                 Some(route) => html!("puts it in the group <code>{}</code>", Shown(&self.group_key(route))),
@@ -111,7 +111,7 @@ impl Explanation<'_> {
             )
         };
 
-        self.open().filter(|last| self.is_left_by_edit(&last.target)).map(text).collect()
+        self.open().filter(|last| self.is_moved_by_reload(&last.target)).map(text).collect()
     }
 
     /// Returns a sentence and a reason for each integration that has not been notified that the alert is resolved.
@@ -121,7 +121,7 @@ impl Explanation<'_> {
             (html!("The “resolved” for {} {}.", story::target(self.cx, &last.target), reason), kind)
         };
 
-        self.open().filter(|last| !self.is_left_by_edit(&last.target)).map(text).collect()
+        self.open().filter(|last| !self.is_moved_by_reload(&last.target)).map(text).collect()
     }
 
     fn unsent_end(&self, target: &Target) -> (Html, UnsentEnd) {
@@ -129,13 +129,13 @@ impl Explanation<'_> {
             return (html!("was not sent, because send_resolved was off"), UnsentEnd::Unwanted);
         }
 
-        let takes_ends = self.takes_ends(target);
+        let sends_resolved = self.sends_resolved(target);
         let ended_under_this_config = self.last_firing().and_then(|last| last.end) >= Some(self.cx.loaded_at());
-        if takes_ends == Some(false) && ended_under_this_config {
+        if sends_resolved == Some(false) && ended_under_this_config {
             return (html!("is not sent, because send_resolved is off"), UnsentEnd::Unwanted);
         }
 
-        if takes_ends == Some(true)
+        if sends_resolved == Some(true)
             && let Some(reason) = self.end_waits_for(target)
         {
             return (reason, UnsentEnd::Due);
@@ -144,7 +144,7 @@ impl Explanation<'_> {
     }
 
     /// Returns the current `send_resolved` of `target`, or `None` if the integration is no longer configured.
-    fn takes_ends(&self, target: &Target) -> Option<bool> {
+    fn sends_resolved(&self, target: &Target) -> Option<bool> {
         Some(target.integration_in(self.cx.config)?.send_resolved)
     }
 
@@ -163,7 +163,7 @@ impl Explanation<'_> {
         let matching = self.cx.matching_silences(self.labels);
         let silences = matching.into_iter().filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
         let longest = silences.max_by_key(|one| one.ends_at);
-        let passes_silence = longest.is_some() && self.cx.silences_let_ends_pass();
+        let passes_silence = longest.is_some() && self.cx.silences_send_resolved();
 
         Some(if !passes_silence && let Some(silence) = longest {
             html!(

@@ -25,7 +25,7 @@ use self::{
     checks::Checks,
     decision_text::Line,
     explanation::{Explanation, GROUPS_MAX},
-    fates::{Addressee, Fate, Record},
+    fates::{Addressee, FiringOutcome, Record},
     steps::Step,
     story::Picture,
     verdict::Verdict,
@@ -120,23 +120,23 @@ pub async fn page(
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
     let log_query = decisions_query(cx, fingerprint, alert.as_ref());
     let whole = Query { cursor: None, ..log_query.clone() };
-    let turn = decisions.limiter().history_permit().await;
-    let (found, (mut account, checks)) =
-        tokio::join!(decisions.everywhere(&log_query), read_past(decisions, turn, &whole, time.now));
+    let permit = decisions.limiter().history_permit().await;
+    let (found, (mut history, checks)) =
+        tokio::join!(decisions.everywhere(&log_query), read_history(decisions, permit, &whole, time.now));
 
     let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
     if let Some(alert) = &alert {
-        fates::add_present(&mut account, alert, alert.resolved_at(time.now) && !is_held);
+        fates::add_present(&mut history, alert, alert.resolved_at(time.now) && !is_held);
     }
-    name_missing_nodes(cx, &mut account);
+    name_missing_nodes(cx, &mut history);
 
     let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
-    account.until = before.unwrap_or(account.until);
+    history.until = before.unwrap_or(history.until);
 
-    let Some(past) = account.alerts.get(&fingerprint) else {
-        return unknown_alert(cx, alerts, &account);
+    let Some(timeline) = history.alerts.get(&fingerprint) else {
+        return unknown_alert(cx, alerts, &history);
     };
-    let labels = alert.as_ref().map_or(&past.labels, |alert| &alert.labels).clone();
+    let labels = alert.as_ref().map_or(&timeline.labels, |alert| &alert.labels).clone();
 
     let shown = snapshot.find(fingerprint);
     let groups = shown.map(|shown| groups_with_statuses(cx, dispatcher, shown)).unwrap_or_default();
@@ -145,16 +145,16 @@ pub async fn page(
     let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
     let record = Record {
         cx,
-        account: &account,
-        past,
+        history: &history,
+        timeline,
         checks: &checks,
         routes: &routes,
         accepted_at: alert.as_ref().map(|alert| alert.accepted_at),
         under_way: if shown.is_none() { under_way(dispatcher, fingerprint, time.now) } else { Vec::new() },
     };
-    let fates = record.fates();
+    let outcomes = record.outcomes();
 
-    let vanished = past.firings.last().filter(|last| last.end.is_none() && alert.is_none());
+    let vanished = timeline.firings.last().filter(|last| last.end.is_none() && alert.is_none());
     let dropped = dropped::texts(alerts, time, |name, at| {
         labels.get("alertname") == Some(name) && vanished.is_some_and(|last| last.last_seen <= at)
     });
@@ -167,20 +167,20 @@ pub async fn page(
         labels: &labels,
         routes: &routes,
         record: &record,
-        fates: &fates,
+        outcomes: &outcomes,
         is_held,
         dropped,
         fingerprint,
         alert,
         shown,
         groups,
-        account: &account,
+        history: &history,
         found: &found,
     };
 
     let page = WhyPage::of(&explanation, &paths, decisions, &log_query, may_test);
     if request.query.text("format") == Some("json") {
-        json(&page.as_text(&labels, &fates))
+        json(&page.as_text(&labels, &outcomes))
     } else {
         render(StatusCode::OK, &page)
     }
@@ -204,26 +204,26 @@ fn decisions_query(cx: &Context<'_>, fingerprint: Fingerprint, alert: Option<&Al
 
 /// Renders the 404 page for an alert without a trace. It names the possible causes: limits that have dropped alerts,
 /// and gaps in the logs.
-fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, account: &MergedHistory) -> Answer {
+fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, history: &MergedHistory) -> Answer {
     let time = &cx.request.time;
     let text = "This node has no alert of this fingerprint, and has found no decision about one.".to_owned();
-    let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, account)];
+    let texts = [vec![text], dropped::texts(alerts, time, |_, _| true), gaps(time, history)];
 
     cx.not_found(&texts.concat().join(" "))
 }
 
 /// Reads the merged history and the [`Checks`] of one alert in a single pass through the logs. `query` must name that
 /// alert's fingerprint.
-async fn read_past(decisions: &Reader, turn: HistoryPermit, query: &Query, now: Time) -> (MergedHistory, Checks) {
+async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, now: Time) -> (MergedHistory, Checks) {
     let mut checks = Checks::default();
-    let account = MergedHistory::read_with(decisions, turn, query, now, |decision| {
+    let history = MergedHistory::read_with(decisions, permit, query, now, |decision| {
         if let Some(alert) = decision.alerts.iter().find(|alert| Some(alert.fingerprint) == query.fingerprint) {
             checks.add(decision, alert);
         }
     })
     .await;
 
-    (account, checks)
+    (history, checks)
 }
 
 /// Returns the pending deliveries of the groups that contain `alert`, each with the time since which it is due. See
@@ -253,11 +253,11 @@ fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
 
 /// Returns the alert's events in the requested period, and the time of the next older event if some were left out.
 fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) {
-    let Explanation { cx, account, fingerprint, fates, .. } = *explanation;
+    let Explanation { cx, history, fingerprint, outcomes, .. } = *explanation;
     let since = cx.request.query.text("since").and_then(|text| parse_time(text).ok());
     let limit = if since.is_some() { PERIOD_EVENTS_MAX } else { EVENTS_MAX };
 
-    let (mut events, older) = story::lines(cx, account, fingerprint, fates, None, limit);
+    let (mut events, older) = story::lines(cx, history, fingerprint, outcomes, None, limit);
     events.retain(|line| Some(line.last.as_ref().unwrap_or(&line.at).at()) >= since);
     (events, older.filter(|at| Some(*at) >= since))
 }
@@ -272,7 +272,7 @@ fn identity(labels: &Labels) -> Html {
 /// Renders a label as a link to the list of all alerts that have it.
 fn label_link(cx: &Context<'_>, name: &str, value: &str) -> Html {
     let filter = html::matcher_text(MatchOp::Equal, name, value);
-    let href = cx.request.to("alerts").with("filter", &filter).done();
+    let href = cx.request.to("alerts").with("filter", &filter).build();
 
     Html::of(LabelLink { name, value, href: &href })
 }
@@ -285,13 +285,13 @@ impl WhyPage {
         log_query: &Query,
         may_test: bool,
     ) -> Self {
-        let Explanation { cx, request, fingerprint, labels, shown, account, found, .. } = *explanation;
+        let Explanation { cx, request, fingerprint, labels, shown, history: merged, found, .. } = *explanation;
         let time = &request.time;
         let alert = explanation.alert.as_ref();
         let name = labels.get("alertname").unwrap_or("an alert");
 
         let firing_since = shown.map(|shown| shown.starts_at);
-        let history = decisions.is_on().then(|| Picture::of(cx, account, fingerprint, firing_since));
+        let history = decisions.is_on().then(|| Picture::of(cx, merged, fingerprint, firing_since));
         let (events, older) = requested_events(explanation);
 
         let mut verdict = shown.map_or_else(|| explanation.ended(), |shown| explanation.verdict(shown));
@@ -310,20 +310,20 @@ impl WhyPage {
             links: alert.map(|alert| split_annotations(&alert.annotations).0).unwrap_or_default(),
             steps: explanation.steps(labels, paths),
             events,
-            older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).done()),
-            since: time.short(account.from),
-            gaps: gaps(time, account),
+            older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).build()),
+            since: time.short(merged.from),
+            gaps: gaps(time, merged),
             decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, found, DECISIONS_MAX),
             decisions_note: decision_text::sources_note(cx, found),
             shows_decisions: log_query.cursor.is_some(),
-            more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).done()),
+            more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).build()),
             annotations: alert.map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
             verdict,
         }
     }
 
     /// Returns the page's content as JSON with plain texts, for `carillonctl why`.
-    fn as_text(&self, labels: &Labels, fates: &[Fate]) -> serde_json::Value {
+    fn as_text(&self, labels: &Labels, outcomes: &[FiringOutcome]) -> serde_json::Value {
         let text = |html: &Html| html.text().trim().to_owned();
         let texts = |all: &[Html]| all.iter().map(text).collect::<Vec<_>>();
 
@@ -336,21 +336,21 @@ impl WhyPage {
                 "detail": text(&line.small),
             })
         };
-        let fate = |fate: &Fate| {
+        let outcome = |outcome: &FiringOutcome| {
             json!({
-                "startsAt": format_api_time(fate.firing.start),
-                "endsAt": fate.firing.end.map(format_api_time),
-                "receiver": &*fate.to.receiver,
-                "integration": fate.to.slot(),
-                "notifiedAt": fate.outcome.as_ref().ok().copied().map(format_api_time),
-                "reason": fate.outcome.as_ref().err().map(text),
+                "startsAt": format_api_time(outcome.firing.start),
+                "endsAt": outcome.firing.end.map(format_api_time),
+                "receiver": &*outcome.to.receiver,
+                "integration": outcome.to.slot(),
+                "notifiedAt": outcome.result.as_ref().ok().copied().map(format_api_time),
+                "reason": outcome.result.as_ref().err().map(text),
             })
         };
 
         json!({
             "labels": labels,
             "shadow": self.layout.shadow.is_some(),
-            "firings": fates.iter().map(fate).collect::<Vec<_>>(),
+            "firings": outcomes.iter().map(outcome).collect::<Vec<_>>(),
             "state": self.state.as_ref().map(text),
             "verdict": text(&self.verdict.title),
             "texts": texts(&self.verdict.texts),
@@ -414,7 +414,7 @@ impl Explanation<'_> {
     fn actions(&self, may_test: bool) -> Vec<Action> {
         let Some(shown) = self.shown else { return Vec::new() };
         let link =
-            |text: &str, path: &str| Action { text: text.to_owned(), href: self.request.to(path).done(), field: None };
+            |text: &str, path: &str| Action { text: text.to_owned(), href: self.request.to(path).build(), field: None };
         let post = |text: &str, path: &str, name, value: &str| Action {
             field: Some((name, value.to_owned())),
             ..link(text, path)

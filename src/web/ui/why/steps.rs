@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The maximum number of receivers for which the page explains why the alert is not routed to them.
-const MISSES_MAX: usize = 3;
+const MISMATCHES_MAX: usize = 3;
 
 /// One stage of the pipeline, as the page lists it. The stage that stopped the alert is marked.
 pub struct Step {
@@ -85,7 +85,7 @@ impl Explanation<'_> {
 
     fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
-        texts.extend(self.dispatcher.mismatches_of(labels, MISSES_MAX).iter().map(miss_text));
+        texts.extend(self.dispatcher.mismatches_of(labels, MISMATCHES_MAX).iter().map(mismatch_text));
 
         let is_certain = self.shown.is_some() || self.had_this_config();
         if !is_certain {
@@ -97,7 +97,7 @@ impl Explanation<'_> {
             .iter()
             .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
             .collect();
-        let href = self.request.to("routes").with("labels", &pairs.join(" ")).done();
+        let href = self.request.to("routes").with("labels", &pairs.join(" ")).build();
         Step { tree: Some(href), ..Step::new(if is_certain { "ok" } else { "off" }, "route", "Routed", texts) }
     }
 
@@ -208,7 +208,7 @@ impl Explanation<'_> {
         for (group, integrations) in &self.groups {
             for integration in integrations {
                 let got = self.got(group, integration);
-                notified += usize::from(matches!(got, Got::Page(_)));
+                notified += usize::from(matches!(got, Got::Notified(_)));
                 failed |= got == Got::Cut || group.failed_delivery(integration.kind, integration.index).is_some();
                 let name = addressee(group, integration).name(self.cx.config);
                 texts.push(html!("{}: {}", name, self.state_of(group, integration)));
@@ -239,7 +239,7 @@ impl Explanation<'_> {
         }
 
         let to = addressee(group, integration);
-        let last = self.last_pages().filter(|sent| to.got(sent)).last();
+        let last = self.last_notifications().filter(|sent| to.got(sent)).last();
         let is_cut = last.is_some_and(|sent| !sent.cut.is_empty());
 
         let time = &self.request.time;
@@ -276,15 +276,15 @@ fn capital(word: &str) -> String {
     chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
 }
 
-fn miss_text(miss: &Mismatch) -> Html {
-    let to = bdi(&miss.receiver);
-    let earlier = listing(miss.taken_by.iter().map(|route| route_name(route)));
-    let verbs = if miss.taken_by.len() == 1 { "comes first and has" } else { "come first and have" };
+fn mismatch_text(mismatch: &Mismatch) -> Html {
+    let to = bdi(&mismatch.receiver);
+    let earlier = listing(mismatch.taken_by.iter().map(|route| route_name(route)));
+    let verbs = if mismatch.taken_by.len() == 1 { "comes first and has" } else { "come first and have" };
     let order = html!("{} {} no <code>continue</code>", earlier, verbs);
 
-    match miss.needs.as_ref().map(matcher) {
+    match mismatch.needs.as_ref().map(matcher) {
         None => html!("Not to {}: its route matches, but {}.", to, order),
-        Some(needs) if miss.taken_by.is_empty() => html!("Not to {}: its route needs {}.", to, needs),
+        Some(needs) if mismatch.taken_by.is_empty() => html!("Not to {}: its route needs {}.", to, needs),
         Some(needs) => html!("Not to {}: its route needs {}. Even then, {}.", to, needs, order),
     }
 }

@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 
 use super::{
     decision_text::{self, Line, muted_by, silence},
-    fates::Fate,
+    fates::FiringOutcome,
 };
 use crate::{
     alert::Fingerprint,
@@ -41,21 +41,21 @@ pub struct Picture {
 /// is one. With a `receiver`, the events of other receivers are left out.
 pub fn lines(
     cx: &Context<'_>,
-    account: &MergedHistory,
+    history: &MergedHistory,
     alert: Fingerprint,
-    fates: &[Fate],
+    outcomes: &[FiringOutcome],
     receiver: Option<&str>,
     limit: usize,
 ) -> (Vec<Line>, Option<Time>) {
-    let Some(past) = account.alerts.get(&alert) else { return (Vec::new(), None) };
+    let Some(timeline) = history.alerts.get(&alert) else { return (Vec::new(), None) };
 
     // Matching an expired silence means compiling it, so skip those that ended before the alert's history begins.
-    let starts = past.firings.iter().map(|firing| firing.start).chain(past.mutes.iter().map(|mute| mute.from));
-    let silences = cx.silences_matching_since(&past.labels, starts.min().unwrap_or(account.until));
+    let starts = timeline.firings.iter().map(|firing| firing.start).chain(timeline.mutes.iter().map(|mute| mute.from));
+    let silences = cx.silences_matching_since(&timeline.labels, starts.min().unwrap_or(history.until));
 
-    let mut events = account.events(alert, &silences);
+    let mut events = history.events(alert, &silences);
     events.retain(|event| {
-        event.at <= account.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
+        event.at <= history.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
     });
 
     let is_cluster = cx.node_names().len() > 1;
@@ -69,7 +69,7 @@ pub fn lines(
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
                 return (
-                    folded.iter().map(|same| line(cx, alert, past, same, fates, is_cluster)).collect(),
+                    folded.iter().map(|same| line(cx, alert, timeline, same, outcomes, is_cluster)).collect(),
                     Some(event.at),
                 );
             }
@@ -77,7 +77,7 @@ pub fn lines(
         }
     }
 
-    (folded.iter().map(|same| line(cx, alert, past, same, fates, is_cluster)).collect(), None)
+    (folded.iter().map(|same| line(cx, alert, timeline, same, outcomes, is_cluster)).collect(), None)
 }
 
 fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
@@ -98,8 +98,8 @@ pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'
     }
 
     // A failure also lists resolved alerts that an integration without `send_resolved` would only have logged.
-    let sends_ends = failure.target.integration_in(config).is_some_and(|integration| integration.send_resolved);
-    (sends_ends && failure.resolved.contains(&alert)).then_some("“resolved” not delivered")
+    let sends_resolved = failure.target.integration_in(config).is_some_and(|integration| integration.send_resolved);
+    (sends_resolved && failure.resolved.contains(&alert)).then_some("“resolved” not delivered")
 }
 
 /// Whether two events that are close in time are shown as one line.
@@ -132,9 +132,9 @@ fn attempts(failure: &Failure) -> Html {
 fn line(
     cx: &Context<'_>,
     alert: Fingerprint,
-    past: &AlertTimeline,
+    timeline: &AlertTimeline,
     same: &[&Event<'_>],
-    fates: &[Fate],
+    outcomes: &[FiringOutcome],
     is_cluster: bool,
 ) -> Line {
     let time = &cx.request.time;
@@ -144,7 +144,7 @@ fn line(
 
     let (icon, text) = match event.what {
         What::Fired(firing) => {
-            small.extend(reasons(cx, fates, firing));
+            small.extend(reasons(cx, outcomes, firing));
             (Icon("bell", "crit"), if firing.is_exact { html!("<b>Fired</b>") } else { html!("<b>Seen firing</b>") })
         }
         What::Resolved(firing) => {
@@ -170,7 +170,7 @@ fn line(
             (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence(cx, by.id.as_str())))
         }
         What::Muted(mute) => {
-            let (icon, by) = muted_by(cx, &past.labels, &mute.by, mute.from);
+            let (icon, by) = muted_by(cx, &timeline.labels, &mute.by, mute.from);
             let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(bdi);
             last = Some(mute.last);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
@@ -224,18 +224,18 @@ fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Fail
     if notified.is_shortened {
         remarks.push(html!("shortened text"));
     }
-    if let Some(fault) = &notified.degradation {
-        remarks.push(html!("not sent as configured: {}", Shown(&cut(fault, 200))));
+    if let Some(degradation) = &notified.degradation {
+        remarks.push(html!("not sent as configured: {}", Shown(&cut(degradation, 200))));
     }
     remarks
 }
 
 /// Returns a sentence for each reason why integrations were not notified of `firing`, with their names.
-pub fn reasons(cx: &Context<'_>, fates: &[Fate], firing: &Firing) -> Vec<Html> {
+pub fn reasons(cx: &Context<'_>, outcomes: &[FiringOutcome], firing: &Firing) -> Vec<Html> {
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
-    for fate in fates.iter().filter(|fate| fate.firing == *firing) {
-        if let Err(reason) = &fate.outcome {
-            by_reason.entry(reason).or_default().push(fate.to.name(cx.config));
+    for outcome in outcomes.iter().filter(|outcome| outcome.firing == *firing) {
+        if let Err(reason) = &outcome.result {
+            by_reason.entry(reason).or_default().push(outcome.to.name(cx.config));
         }
     }
 
@@ -262,24 +262,24 @@ impl Picture {
     pub const WIDTH: i64 = 960;
 
     /// Builds the timeline of `alert`. `firing_since` is its start if it fires now.
-    pub fn of(cx: &Context<'_>, account: &MergedHistory, alert: Fingerprint, firing_since: Option<Time>) -> Self {
+    pub fn of(cx: &Context<'_>, history: &MergedHistory, alert: Fingerprint, firing_since: Option<Time>) -> Self {
         let time = &cx.request.time;
         let now = time.now;
-        let past = account.alerts.get(&alert);
-        let firings = past
+        let timeline = history.alerts.get(&alert);
+        let firings = timeline
             .iter()
-            .flat_map(|past| &past.firings)
+            .flat_map(|timeline| &timeline.firings)
             .map(|firing| (firing.start, firing.end.unwrap_or(firing.last_seen)));
         let is_over = |(_, end): &(Time, Time)| {
             now - *end < RECENT && firing_since.is_none_or(|since| end.timestamp() <= since.timestamp())
         };
         let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
 
-        let sent = account.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
+        let sent = history.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
         let sent: Vec<_> = sent.filter(|sent| !sent.cut.contains(&alert)).map(|sent| (sent.at, sent.at)).collect();
-        let mutes = past.iter().flat_map(|past| &past.mutes).map(|mute| (mute.from, mute.last));
+        let mutes = timeline.iter().flat_map(|timeline| &timeline.mutes).map(|mute| (mute.from, mute.last));
         let lost = |run: &&Failure| run.delivered_at.is_none() && loss(cx.config, run, alert).is_some();
-        let failed = account.failures.iter().filter(lost).map(|run| (run.from, run.last));
+        let failed = history.failures.iter().filter(lost).map(|run| (run.from, run.last));
 
         let fired = match firings.len() {
             0 => "Not seen firing".to_owned(),
@@ -287,7 +287,7 @@ impl Picture {
             n if n < FLAPPING_FROM => format!("Fired {n} times"),
             n => format!("Flapping: fired {n} times"),
         };
-        let since = firing_since.map_or(account.from, |since| since.min(account.from)).max(now - RECENT);
+        let since = firing_since.map_or(history.from, |since| since.min(history.from)).max(now - RECENT);
         let summary = format!(
             "{fired} since {}; {} {}.",
             time.short(since).text(),
@@ -300,7 +300,7 @@ impl Picture {
             (
                 "h-unknown",
                 "no record",
-                bars(Vec::from_iter((account.from > now - RECENT).then_some((now - RECENT, account.from))), (0, 30)),
+                bars(Vec::from_iter((history.from > now - RECENT).then_some((now - RECENT, history.from))), (0, 30)),
             ),
             ("h-firing", "firing", bars(firings, (14, 30))),
             ("h-suppressed", "suppressed", bars(mutes.collect(), (6, 12))),

@@ -44,9 +44,9 @@ impl Explanation<'_> {
     /// Adds the remarks that apply to any verdict, such as shortened texts and duplicates.
     pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
         verdict.texts.extend(self.shortened());
-        verdict
-            .texts
-            .extend([self.faults(), self.left_by_edits(), self.duplicates(), self.possible_duplicates()].concat());
+        verdict.texts.extend(
+            [self.degradations(), self.moved_by_reloads(), self.duplicates(), self.possible_duplicates()].concat(),
+        );
         verdict.texts.extend(self.search_for_peers());
         if self.cx.shadow().is_some() {
             verdict.texts.push(html!("This is a shadow: it says what it would have done, and sends nothing."));
@@ -56,10 +56,10 @@ impl Explanation<'_> {
 
     /// Returns a sentence for each integration that was notified of this firing only in shortened texts.
     fn shortened(&self) -> Vec<Html> {
-        let pages = || self.last_pages().filter(|sent| sent.cut.is_empty());
+        let notifications = || self.last_notifications().filter(|sent| sent.cut.is_empty());
         let mut targets: BTreeMap<_, _> =
-            pages().map(|sent| ((&sent.target.receiver, &sent.target.integration), &sent.target)).collect();
-        for sent in pages().filter(|sent| !sent.is_shortened) {
+            notifications().map(|sent| ((&sent.target.receiver, &sent.target.integration), &sent.target)).collect();
+        for sent in notifications().filter(|sent| !sent.is_shortened) {
             targets.remove(&(&sent.target.receiver, &sent.target.integration));
         }
 
@@ -70,18 +70,18 @@ impl Explanation<'_> {
 
     /// Returns a sentence for each integration whose last notification of this firing was degraded, that is, not sent
     /// as configured.
-    pub(super) fn faults(&self) -> Vec<Html> {
+    pub(super) fn degradations(&self) -> Vec<Html> {
         let last: BTreeMap<_, _> =
-            self.last_pages().map(|sent| ((&sent.target.receiver, &sent.target.integration), sent)).collect();
+            self.last_notifications().map(|sent| ((&sent.target.receiver, &sent.target.integration), sent)).collect();
         let was_not = self.cx.or_shadow("was not", "would not have been");
 
         let texts = last.values().filter_map(|sent| {
-            let fault = cut(sent.degradation.as_deref()?, 200);
+            let degradation = cut(sent.degradation.as_deref()?, 200);
             Some(html!(
                 "The message to {} {} sent as configured: {}.",
                 story::target(self.cx, &sent.target),
                 was_not,
-                Shown(&fault)
+                Shown(&degradation)
             ))
         });
         texts.collect()
@@ -92,7 +92,7 @@ impl Explanation<'_> {
     fn unverified(&self) -> Option<Html> {
         let unverified = self.integrations().filter(|(group, integration)| {
             let to = addressee(group, integration);
-            let is_recorded = self.last_pages().any(|sent| to.got(sent) && sent.took.is_some());
+            let is_recorded = self.last_notifications().any(|sent| to.got(sent) && sent.took.is_some());
             group.members.len() > 1 && integration.notified_firing().is_some() && !is_recorded
         });
 
@@ -101,19 +101,19 @@ impl Explanation<'_> {
     }
 
     /// Returns when each integration of the alert's current groups was first notified of this firing.
-    fn present_pages(&self) -> Vec<(Addressee, Time)> {
-        let pages = self.integrations().filter_map(|(group, integration)| match self.got(group, integration) {
-            Got::Page(at) => Some((addressee(group, integration), at)),
+    fn first_deliveries(&self) -> Vec<(Addressee, Time)> {
+        let notifications = self.integrations().filter_map(|(group, integration)| match self.got(group, integration) {
+            Got::Notified(at) => Some((addressee(group, integration), at)),
             Got::Cut | Got::Nothing => None,
         });
-        pages.collect()
+        notifications.collect()
     }
 
     /// Formats `notifications` by minute, as in `at 02:40: pager, chat; at 02:49: second`. The steps and the events
     /// show the seconds. Returns `None` if there are none.
-    fn times(&self, pages: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
+    fn times(&self, notifications: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
         let mut by_minute: BTreeMap<i64, (Time, Vec<Addressee>)> = BTreeMap::new();
-        for (to, at) in pages {
+        for (to, at) in notifications {
             let (_, all) = by_minute.entry(at.timestamp().div_euclid(60)).or_insert((at, Vec::new()));
             if !all.contains(&to) {
                 all.push(to);
@@ -238,7 +238,7 @@ impl Explanation<'_> {
         let cx = self.cx;
         let notified = cx.or_shadow("Notified", "Carillon would have notified");
         let title = [
-            self.times(self.present_pages()).map(|times| html!("{} {}.", notified, times)),
+            self.times(self.first_deliveries()).map(|times| html!("{} {}.", notified, times)),
             names(cut_from.iter().copied()).map(|to| html!("{}.", decision_text::cut_from(cx, &to))),
             failing.map(|to| html!("{} to {}.", cx.or_shadow("Not delivered", "It would have failed to get"), to)),
             fails_later.map(|to| html!("A later message to {} {}.", to, cx.or_shadow("fails", "would fail"))),
@@ -275,8 +275,8 @@ impl Explanation<'_> {
         let by = group.and_then(|group| Cause::of(self.cx, shown, group));
 
         // The history also has the receivers from before a configuration change.
-        let recorded = self.last_fates().filter_map(|fate| Some((fate.to.clone(), *fate.outcome.as_ref().ok()?)));
-        let notified = self.times(self.present_pages().into_iter().chain(recorded));
+        let recorded = self.last_outcomes().filter_map(|fate| Some((fate.to.clone(), *fate.result.as_ref().ok()?)));
+        let notified = self.times(self.first_deliveries().into_iter().chain(recorded));
         let outcome = match notified {
             None => self.cx.or_shadow("Not notified", "Would not have been notified"),
             Some(_) => self.cx.or_shadow("No longer notified", "Would no longer be notified"),
@@ -305,7 +305,7 @@ impl Explanation<'_> {
         if shown.inhibited_by.is_none() {
             texts.push(Forecast::new(self.cx, self.dispatcher).text(&[shown], self.request.time.now));
         } else if let Some(names) = receivers::of_alerts(self.cx.snapshot, &[shown]) {
-            let next = if self.present_pages().is_empty() {
+            let next = if self.first_deliveries().is_empty() {
                 self.cx.or_shadow("the next flush notifies", "the next flush would notify")
             } else {
                 self.cx.or_shadow("it is in the next notification to", "it would be in the next notification to")

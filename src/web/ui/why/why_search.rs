@@ -123,8 +123,8 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
         return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
     }
 
-    let account = search.account(cx).await;
-    let mut all = findings(cx.config, &account);
+    let history = search.history(cx).await;
+    let mut all = findings(cx.config, &history);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
     all.sort_by_cached_key(|finding| {
         // Somebody who chooses a period is looking for a certain time, so sort by the time of notification.
@@ -154,17 +154,17 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let page = SearchPage {
         layout: cx.layout(Tab::Why, "Why"),
         choice: Choice { name: "outcome", title: "Outcome", options: std::iter::once(any).chain(options).collect() },
-        gaps: [dropped, gaps(time, &account)].concat(),
+        gaps: [dropped, gaps(time, &history)].concat(),
         period: match search.query.until {
-            Some(until) => html!("From {} to {}", time.short(account.from), time.short(until)),
-            None => html!("Since {}", time.short(account.from)),
+            Some(until) => html!("From {} to {}", time.short(history.from), time.short(until)),
+            None => html!("Since {}", time.short(history.from)),
         },
         totals: totals(cx, &search, &all, only),
-        rows: shown.iter().map(|finding| row(cx, finding, &names, &account)).collect(),
+        rows: shown.iter().map(|finding| row(cx, finding, &names, &history)).collect(),
         firing: if is_plain_search { unrecorded(cx, alerts, &search, &all) } else { Vec::new() },
         next: (end < all.len()).then(|| {
             (
-                search.without("why", &[]).with("skip", &end.to_string()).done(),
+                search.without("why", &[]).with("skip", &end.to_string()).build(),
                 format!("Next page ({} more)", html::number(all.len() - end)),
             )
         }),
@@ -173,19 +173,19 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     render(StatusCode::OK, &page)
 }
 
-fn findings<'a>(config: &Config, account: &'a MergedHistory) -> Vec<Finding<'a>> {
-    let mut all = Vec::with_capacity(account.alerts.values().map(|past| past.receivers.len()).sum());
-    for (&fingerprint, past) in &account.alerts {
-        for (receiver, checked) in &past.receivers {
-            let mutes = past.mutes.iter().filter(|mute| mute.receiver == *receiver);
+fn findings<'a>(config: &Config, history: &'a MergedHistory) -> Vec<Finding<'a>> {
+    let mut all = Vec::with_capacity(history.alerts.values().map(|timeline| timeline.receivers.len()).sum());
+    for (&fingerprint, timeline) in &history.alerts {
+        for (receiver, checked) in &timeline.receivers {
+            let mutes = timeline.mutes.iter().filter(|mute| mute.receiver == *receiver);
             let finding = Finding {
                 fingerprint,
-                labels: &past.labels,
+                labels: &timeline.labels,
                 receiver,
-                started: past.firings.last().map_or(*checked, |firing| firing.start),
-                checked: (*checked).min(account.until),
+                started: timeline.firings.last().map_or(*checked, |firing| firing.start),
+                checked: (*checked).min(history.until),
                 notified: None,
-                muted: mutes.map(|mute| (mute.last.min(account.until), &*mute.by)).max_by_key(|(last, _)| *last),
+                muted: mutes.map(|mute| (mute.last.min(history.until), &*mute.by)).max_by_key(|(last, _)| *last),
                 failed: None,
             };
             all.push(finding);
@@ -193,7 +193,7 @@ fn findings<'a>(config: &Config, account: &'a MergedHistory) -> Vec<Finding<'a>>
     }
     all.sort_unstable_by_key(|finding| (finding.fingerprint, finding.receiver));
 
-    for notified in &account.notifications {
+    for notified in &history.notifications {
         for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
             for alert in alerts {
                 let Some(finding) = find(&mut all, *alert, &notified.target.receiver) else { continue };
@@ -206,7 +206,7 @@ fn findings<'a>(config: &Config, account: &'a MergedHistory) -> Vec<Finding<'a>>
         }
     }
 
-    for failure in account.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
+    for failure in history.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
         for alert in &failure.alerts {
             let Some(finding) = find(&mut all, *alert, &failure.target.receiver) else { continue };
             finding.failed =
@@ -214,7 +214,7 @@ fn findings<'a>(config: &Config, account: &'a MergedHistory) -> Vec<Finding<'a>>
         }
     }
 
-    for lost in &account.never_delivered {
+    for lost in &history.never_delivered {
         let Some(finding) = find(&mut all, lost.alert, &lost.target.receiver) else { continue };
         if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
             finding.failed = Some((lost.at, "never delivered"));
@@ -234,7 +234,7 @@ fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Opti
         let alerts: HashSet<Fingerprint> =
             all.iter().filter(|finding| finding.has(outcome)).map(|finding| finding.fingerprint).collect();
         let name = if outcome == Outcome::Notified { decision_text::notified(cx, Status::Firing) } else { name };
-        let href = search.without("why", &["outcome"]).with("outcome", outcome.as_str()).done();
+        let href = search.without("why", &["outcome"]).with("outcome", outcome.as_str()).build();
         (!alerts.is_empty() || outcome == Outcome::Notified)
             .then(|| (format!("{} {name}", count(alerts.len(), "alert", "alerts")), href))
     };
@@ -242,7 +242,7 @@ fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Opti
     OUTCOMES.into_iter().filter(|(outcome, _)| only.is_none_or(|only| only == *outcome)).filter_map(total).collect()
 }
 
-fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: &MergedHistory) -> Row {
+fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: &MergedHistory) -> Row {
     let notified = finding.notified.map(|(at, status)| (at, "ok", "good", decision_text::notified(cx, status)));
     let muted = finding.muted.map(|(at, by)| match by {
         Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
@@ -267,7 +267,7 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, account: 
         alert: subject(cx.request, finding.fingerprint, finding.labels, names),
         receiver: Html::of(Shown(finding.receiver)),
         outcomes: outcomes.into_iter().map(tagged).collect(),
-        events: story::lines(cx, account, finding.fingerprint, &[], Some(finding.receiver), EVENTS_MAX).0,
+        events: story::lines(cx, history, finding.fingerprint, &[], Some(finding.receiver), EVENTS_MAX).0,
     }
 }
 
@@ -295,7 +295,7 @@ fn ended(store: &Alerts, search: &Search<'_>, now: Time) -> impl Iterator<Item =
 
 fn subject<'l>(request: &PageRequest, fingerprint: Fingerprint, labels: &'l Labels, names: &Names<'l>) -> Subject {
     Subject {
-        href: request.to(&format!("why/{fingerprint}")).done(),
+        href: request.to(&format!("why/{fingerprint}")).build(),
         mark: Severity::of(labels).mark(),
         name: Html::of(html::Breakable(&cut(labels.get("alertname").unwrap_or("no name"), 60))),
         labels: names.html(labels),

@@ -59,7 +59,7 @@ impl Flushes<'_> {
             }
 
             let next = members.iter().filter_map(|member| self.caused_by(member)).min()?;
-            if let Some(until) = ends_wait_until(&members, next.at) {
+            if let Some(until) = resolved_deferred_until(&members, next.at) {
                 self.next = self.first_flush(until)?;
                 continue;
             }
@@ -86,7 +86,7 @@ impl Flushes<'_> {
         for _ in 0..STEPS_MAX {
             let unmuted = (self.unmuted_from)(at)?;
             let is_due = member.is_due_at(at, self.group_interval);
-            let until = match member.held_until(at) {
+            let until = match member.blocked_until(at) {
                 _ if unmuted > at => unmuted,
                 Some(end) => end,
                 None if is_due || self.repeat_at <= at => {
@@ -115,7 +115,7 @@ impl Flushes<'_> {
 
 /// Returns the earliest end of the members' silences if a notification at `at` has to wait for it, and otherwise
 /// `None`. It waits if it has only silenced resolutions, and would close the incident of an alert that still fires.
-fn ends_wait_until(members: &[Member], at: Time) -> Option<Time> {
+fn resolved_deferred_until(members: &[Member], at: Time) -> Option<Time> {
     let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
     let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
     if !is_open || !are_all_silenced {
@@ -136,12 +136,12 @@ impl Member {
     }
 
     /// Returns the end of the silences that keep this member out of a notification at `at`, if any do.
-    fn held_until(&self, at: Time) -> Option<Time> {
+    fn blocked_until(&self, at: Time) -> Option<Time> {
         if self.passes_silences { None } else { self.silenced_until(at) }
     }
 
     fn is_sent_at(&self, at: Time) -> bool {
-        self.held_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
+        self.blocked_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
     /// Whether the member is due at `at`. It is due if the last notification did not include it, or if a silence that

@@ -175,9 +175,9 @@ impl<'a> Forecast<'a> {
             let dedup = due::Dedup::new(entry, None, snapshot.now);
             let is_open = entry.is_some_and(due::says_firing);
             let is_due = |alert: &&Arc<Entry>| {
-                let fact = AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
+                let alert_snapshot = AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
                 log.send_resolved
-                    && match dedup.dedup_status(&fact).0 {
+                    && match dedup.dedup_status(&alert_snapshot).0 {
                         DedupStatus::End => true,
                         DedupStatus::UnknownEnd => is_open,
                         _ => false,
@@ -185,7 +185,7 @@ impl<'a> Forecast<'a> {
             };
 
             let passes_silences = |alert: &Entry| {
-                self.cx.silences_let_ends_pass()
+                self.cx.silences_send_resolved()
                     && entry.is_some_and(|entry| entry.has_as_firing(AlertHash::of(alert.labels())))
             };
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
