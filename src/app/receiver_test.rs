@@ -13,7 +13,7 @@ use crate::{
     base::{clock::Clock, random::Random},
     config::{Loaded, Route},
     integrations::{
-        Faults, IntegrationConfig, Notification, Notifier, Pacers,
+        Degradations, IntegrationConfig, Notification, Notifier, Pacers,
         trial::{self, Trial},
     },
     net::http_client::DryRun,
@@ -118,11 +118,11 @@ impl Tester {
         started: Instant,
     ) -> (TestOutcome, String, bool) {
         // Each integration records its own degradations.
-        let notification = &Notification { faults: Faults::default(), ..notification.clone() };
+        let notification = &Notification { degradations: Degradations::default(), ..notification.clone() };
 
         let left = TEST_TIME_MAX.saturating_sub(self.clock.monotonic() - started);
         match timeout(left.min(ATTEMPT_TIME_MAX), notifier.notify(notification)).await {
-            Ok(Ok(_)) => (TestOutcome::Sent, notification.faults.text().unwrap_or_default(), false),
+            Ok(Ok(_)) => (TestOutcome::Sent, notification.degradations.text().unwrap_or_default(), false),
             Ok(Err(error)) if dry_run.is_some_and(DryRun::happened) => (TestOutcome::Rehearsed, error.message, false),
             Ok(Err(error)) => (TestOutcome::Failed, error.message, error.retry && dry_run.is_none()),
             Err(_) => (TestOutcome::Failed, "no answer in time".to_owned(), false),

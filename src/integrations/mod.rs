@@ -19,7 +19,7 @@ pub use chat::Pacers;
 use chat::{dingtalk, feishu, googlechat, matrix, wecom};
 pub use common::inherit::Shared;
 pub use notification::{
-    Cut, Degradation, FailureReason, Faults, Form, HandedOver, Notification, Notifier, NotifyError, NotifyFuture,
+    BodySent, Cut, Degradation, Degradations, FailureReason, Form, Notification, Notifier, NotifyError, NotifyFuture,
     Progress, Reason, Receipt, ReceiverData, ReceiverValue,
 };
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
@@ -131,5 +131,5 @@ pub enum BuildError {
 /// # Errors
 /// A configured certificate, key or proxy cannot be used.
 pub fn build(config: &IntegrationConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-    Ok(plainer::around(config.settings.build(context)?, config.kind))
+    Ok(plainer::wrap(config.settings.build(context)?, config.kind))
 }

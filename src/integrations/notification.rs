@@ -47,7 +47,7 @@ pub enum Reason {
 impl Reason {
     /// Whether the notification has a firing alert that is new to the receiver.
     #[must_use]
-    pub fn is_page(self) -> bool {
+    pub fn has_new_firing(self) -> bool {
         matches!(self, Reason::FirstNotification | Reason::NewAlertsAdded)
     }
 
@@ -110,8 +110,8 @@ pub struct Notification {
     pub cannot_wait: bool,
     /// `--alerts.max-memory`, which bounds the size of a mail.
     pub memory_budget: usize,
-    pub handed_over: HandedOver,
-    pub faults: Faults,
+    pub body_sent: BodySent,
+    pub degradations: Degradations,
 }
 
 /// The variant of a message's texts. If a service refuses the content of a message, the next plainer form is tried.
@@ -159,16 +159,16 @@ impl Degradation {
 
 /// Collects, during an attempt, how the message was degraded and which alerts were cut from it. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub struct Faults(Arc<Noted>);
+pub struct Degradations(Arc<DegradationState>);
 
 #[derive(Debug, Default)]
-struct Noted {
-    faults: Mutex<Vec<(Degradation, String)>>,
+struct DegradationState {
+    degradations: Mutex<Vec<(Degradation, String)>>,
     cut: Mutex<Cut>,
     /// Whether `cut` applies to one field only, while the templates of the other fields saw all alerts.
-    is_cut_of_text: AtomicBool,
+    is_cut_in_one_field: AtomicBool,
     /// Whether a user-defined template has read the alerts, and so may have listed any of them.
-    has_own_list: AtomicBool,
+    has_custom_list: AtomicBool,
 }
 
 /// Describes which alerts a size limit has removed from a message.
@@ -180,21 +180,21 @@ pub struct Cut {
     pub is_shortened: bool,
 }
 
-impl Faults {
+impl Degradations {
     /// Records a degradation with its description. Returns `false` if it was already recorded.
     pub fn note(&self, kind: Degradation, text: String) -> bool {
-        let fault = (kind, text);
-        let mut faults = self.0.faults.lock();
-        let is_new = !faults.contains(&fault);
+        let degradation = (kind, text);
+        let mut degradations = self.0.degradations.lock();
+        let is_new = !degradations.contains(&degradation);
         if is_new {
-            faults.push(fault);
+            degradations.push(degradation);
         }
         is_new
     }
 
     #[must_use]
     pub fn has(&self, kind: Degradation) -> bool {
-        self.0.faults.lock().iter().any(|(known, _)| *known == kind)
+        self.0.degradations.lock().iter().any(|(known, _)| *known == kind)
     }
 
     /// Records the `alerts` that a limit has removed from the message, replacing those of an earlier call. Such a cut
@@ -204,8 +204,8 @@ impl Faults {
     }
 
     /// Records that a user-defined template has read the alerts. It may list alerts that were cut from another field.
-    pub fn note_own_list(&self) {
-        self.0.has_own_list.store(true, Ordering::Relaxed);
+    pub fn note_custom_list(&self) {
+        self.0.has_custom_list.store(true, Ordering::Relaxed);
     }
 
     /// Returns the recorded cut, with its alerts sorted, and resets it. If another field may list the alerts that were
@@ -213,9 +213,9 @@ impl Faults {
     #[must_use]
     pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
-        let is_of_text = self.0.is_cut_of_text.swap(false, Ordering::Relaxed);
-        let has_own_list = self.0.has_own_list.swap(false, Ordering::Relaxed);
-        if is_of_text && has_own_list && !cut.alerts.is_empty() {
+        let is_cut_in_one_field = self.0.is_cut_in_one_field.swap(false, Ordering::Relaxed);
+        let has_custom_list = self.0.has_custom_list.swap(false, Ordering::Relaxed);
+        if is_cut_in_one_field && has_custom_list && !cut.alerts.is_empty() {
             return Cut { alerts: Vec::new(), is_shortened: true };
         }
 
@@ -226,12 +226,12 @@ impl Faults {
     /// Returns the descriptions of all degradations, joined by semicolons, or `None` if there are none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
-        let faults = self.0.faults.lock();
-        if faults.is_empty() {
+        let degradations = self.0.degradations.lock();
+        if degradations.is_empty() {
             return None;
         }
 
-        let texts: Vec<&str> = faults.iter().map(|(_, text)| text.as_str()).collect();
+        let texts: Vec<&str> = degradations.iter().map(|(_, text)| text.as_str()).collect();
         Some(texts.join("; "))
     }
 }
@@ -239,9 +239,9 @@ impl Faults {
 /// A flag that is set when the whole message has been written to the receiver, and only the confirmation is
 /// outstanding. Cancelling the attempt after that causes a duplicate. Clones share the flag.
 #[derive(Clone, Debug, Default)]
-pub struct HandedOver(Arc<AtomicBool>);
+pub struct BodySent(Arc<AtomicBool>);
 
-impl HandedOver {
+impl BodySent {
     pub fn set(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -255,32 +255,32 @@ impl HandedOver {
 impl Notification {
     /// Returns the alerts with their fingerprints, computing those that are not cached.
     pub fn fingerprinted(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
-        self.alerts.iter().enumerate().map(|(place, alert)| {
-            let known = self.fingerprints.get(place).copied();
+        self.alerts.iter().enumerate().map(|(index, alert)| {
+            let known = self.fingerprints.get(index).copied();
             debug_assert!(known.is_none_or(|known| known == alert.fingerprint()), "each alert has its own");
             (known.unwrap_or_else(|| alert.fingerprint()), alert)
         })
     }
 
-    fn is_known(&self, place: usize) -> bool {
-        self.known.get(place) == Some(&true)
+    fn is_known(&self, index: usize) -> bool {
+        self.known.get(index) == Some(&true)
     }
 
-    fn rank(&self, place: usize, alert: &Alert) -> Rank {
-        Rank::of(!alert.resolved_at(self.now), self.is_known(place))
+    fn rank(&self, index: usize, alert: &Alert) -> Rank {
+        Rank::of(!alert.resolved_at(self.now), self.is_known(index))
     }
 
     /// Returns the alerts with their indices, in the order of [`Rank`]: new, still firing, resolved.
     pub fn ranked(&self) -> impl Iterator<Item = (usize, &Alert)> {
         Rank::ALL.into_iter().flat_map(move |rank| {
-            self.alerts.iter().enumerate().filter(move |(place, alert)| self.rank(*place, alert) == rank)
+            self.alerts.iter().enumerate().filter(move |(index, alert)| self.rank(*index, alert) == rank)
         })
     }
 
     /// Whether the alerts are already in the order of [`Rank`]: new, still firing, resolved.
     #[must_use]
     pub fn has_new_first(&self) -> bool {
-        self.alerts.iter().enumerate().is_sorted_by_key(|(place, alert)| self.rank(place, alert))
+        self.alerts.iter().enumerate().is_sorted_by_key(|(index, alert)| self.rank(index, alert))
     }
 
     /// Returns a copy with the alerts in the order of [`Rank`], so that truncating a text keeps the new alerts.
@@ -288,17 +288,17 @@ impl Notification {
     pub fn with_new_first(&self) -> Self {
         Notification {
             alerts: self.ranked().map(|(_, alert)| alert.clone()).collect(),
-            fingerprints: self.ranked().map_while(|(place, _)| self.fingerprints.get(place).copied()).collect(),
-            known: self.ranked().map(|(place, _)| self.is_known(place)).collect(),
+            fingerprints: self.ranked().map_while(|(index, _)| self.fingerprints.get(index).copied()).collect(),
+            known: self.ranked().map(|(index, _)| self.is_known(index)).collect(),
             ..self.clone()
         }
     }
 
     /// Records that a field of the message lists only the first `count` alerts of [`Self::ranked`].
     pub fn note_listed(&self, count: usize) {
-        self.faults.0.is_cut_of_text.store(true, Ordering::Relaxed);
-        self.faults.note_cut(self.ranked().skip(count).map(|(place, alert)| {
-            let fingerprint = self.fingerprints.get(place).copied().unwrap_or_else(|| alert.fingerprint());
+        self.degradations.0.is_cut_in_one_field.store(true, Ordering::Relaxed);
+        self.degradations.note_cut(self.ranked().skip(count).map(|(index, alert)| {
+            let fingerprint = self.fingerprints.get(index).copied().unwrap_or_else(|| alert.fingerprint());
             (fingerprint, alert)
         }));
     }
@@ -306,7 +306,7 @@ impl Notification {
     /// Records that a text was truncated ([`Cut::is_shortened`]). A message with a single alert is exempt, because it
     /// still reports that alert.
     pub fn note_shortened(&self) {
-        self.faults.0.cut.lock().is_shortened = self.alerts.len() > 1;
+        self.degradations.0.cut.lock().is_shortened = self.alerts.len() > 1;
     }
 
     /// Returns an idempotency key for services that drop a message whose id they have seen. The key is the same for all
@@ -447,7 +447,7 @@ pub struct NotifyError {
     /// Whether the message's content may have caused the refusal, so that a plainer [`Form`] could get through.
     pub may_be_content: bool,
     /// Whether the cause is a failed template in a field that the message cannot be sent without.
-    pub is_of_template: bool,
+    pub is_template_error: bool,
 }
 
 impl NotifyError {
@@ -455,7 +455,7 @@ impl NotifyError {
     /// message's text, or if an earlier request has delivered that text. A plainer form would not help then, and could
     /// overwrite the delivered text.
     #[must_use]
-    pub fn not_of_text(self) -> Self {
+    pub fn not_caused_by_text(self) -> Self {
         NotifyError { may_be_content: false, ..self }
     }
 }

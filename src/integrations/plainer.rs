@@ -10,44 +10,44 @@ use tokio::time::Instant;
 use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
 
 /// Wraps a notifier, and resends a message whose content may have been refused in each plainer [`Form`] in turn.
-struct Plainer {
+struct PlainTextRetry {
     notifier: Box<dyn Notifier>,
     integration: &'static str,
     /// The [`error_signature`] of the last error with which the service refused even the plainest form.
-    refusal_of_all: Mutex<String>,
+    refused_signature: Mutex<String>,
 }
 
-pub(super) fn around(notifier: Box<dyn Notifier>, integration: &'static str) -> Box<dyn Notifier> {
+pub(super) fn wrap(notifier: Box<dyn Notifier>, integration: &'static str) -> Box<dyn Notifier> {
     if !notifier.has_forms() {
         return notifier;
     }
-    Box::new(Plainer { notifier, integration, refusal_of_all: Mutex::default() })
+    Box::new(PlainTextRetry { notifier, integration, refused_signature: Mutex::default() })
 }
 
-impl Plainer {
+impl PlainTextRetry {
     async fn deliver(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let refusal = match self.notifier.notify(notification).await {
             Err(error) if error.may_be_content => error,
             outcome => return outcome,
         };
-        if notification.has_tried_forms && gist(&refusal.message) == *self.refusal_of_all.lock() {
+        if notification.has_tried_forms && error_signature(&refusal.message) == *self.refused_signature.lock() {
             return Err(refusal);
         }
 
         for form in [Form::Plain, Form::Subject] {
             // Discards the cut of the refused form, which does not apply to this form.
-            let _ = notification.faults.take_cut();
+            let _ = notification.degradations.take_cut();
 
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
                 Err(error) if error.may_be_content && form == Form::Subject => {
-                    *self.refusal_of_all.lock() = gist(&error.message);
+                    *self.refused_signature.lock() = error_signature(&error.message);
                 }
                 Err(error) if error.may_be_content => {}
                 Err(error) => return Err(error),
                 Ok(receipt) => {
                     let integration = self.integration;
-                    let fault = format!("{integration} refuses the text: {refusal}");
-                    notification.faults.note(Degradation::Plainer, fault);
+                    let degradation = format!("{integration} refuses the text: {refusal}");
+                    notification.degradations.note(Degradation::Plainer, degradation);
                     tracing::warn!(receiver = &*notification.receiver, integration, err = %refusal,
                         "Text refused, sent a plainer one");
                     return Ok(receipt);
@@ -61,7 +61,7 @@ impl Plainer {
 
 /// Reduces an error message to the parts that are the same in every attempt. These are the first four words, as in
 /// `delivery failure: 550 5.4.5`, and the ordinary words after them. Any other word may be a session id.
-fn gist(message: &str) -> String {
+fn error_signature(message: &str) -> String {
     let is_plain = |word: &&str| {
         let word = word.trim_end_matches([' ', '.', ',']);
         word.chars().skip(1).all(char::is_lowercase) || word.chars().all(char::is_uppercase)
@@ -70,7 +70,7 @@ fn gist(message: &str) -> String {
     words.clone().take(4).chain(words.skip(4).filter(|word| word.len() > 3).filter(is_plain)).collect()
 }
 
-impl Notifier for Plainer {
+impl Notifier for PlainTextRetry {
     fn notify<'a>(&'a self, notification: &'a Notification) -> NotifyFuture<'a> {
         Box::pin(self.deliver(notification))
     }
@@ -91,11 +91,11 @@ impl Notifier for Plainer {
 
 #[cfg(test)]
 mod tests {
-    use super::gist;
+    use super::error_signature;
 
     #[test]
-    fn refusals_differ_by_their_words_and_not_by_their_ids() {
-        let of = |reply: &str| gist(&format!("delivery failure: 550 5.7.1 {reply}"));
+    fn error_signatures_differ_by_words_but_not_by_session_ids() {
+        let of = |reply: &str| error_signature(&format!("delivery failure: 550 5.7.1 {reply}"));
 
         assert_ne!(of("sender blocked"), of("spam"));
         assert_ne!(of("Rejected: RBL"), of("Rejected: SPAM"));

@@ -64,9 +64,9 @@ impl Trial<'_> {
             is_new_incident: false,
             was_deferred: false,
             cannot_wait: false,
-            handed_over: Default::default(),
+            body_sent: Default::default(),
             memory_budget: usize::MAX,
-            faults: Default::default(),
+            degradations: Default::default(),
         }
     }
 }

@@ -111,8 +111,8 @@ fn to_json(value: &Value, is_printed: bool, environment: &mut Environment<'_>) -
     }
 
     // JSON that is passed on gets a larger budget, because the result of `trunc` or `contains` may still fit.
-    let room = if is_printed { wanted_bytes } else { wanted_bytes.max(PASSED_JSON_BYTES) };
-    let (text, is_cut) = json::beginning(value, room)?;
+    let budget = if is_printed { wanted_bytes } else { wanted_bytes.max(PASSED_JSON_BYTES) };
+    let (text, is_cut) = json::beginning(value, budget)?;
     environment.is_cut |= is_cut;
     Ok(text)
 }

@@ -524,7 +524,7 @@ mod tests {
     }
 
     #[test]
-    fn every_element_prints() {
+    fn every_layout_element_is_formatted_as_in_go() {
         let t = moment("2024-05-06T17:08:09.123456789+02:00");
         for (layout, text) in [
             ("Monday Mon January Jan 1 01 2 _2 02 002 __2 06 2006", "Monday Mon May May 5 05 6  6 06 127 127 24 2024"),

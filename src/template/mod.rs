@@ -133,7 +133,7 @@ impl Templates {
     pub fn load(globs: &[PathBuf]) -> Result<Self, TemplateError> {
         let mut set = Set::shipped()?;
         set.add_globs(globs)?;
-        Ok(Self::over(set))
+        Ok(Self::from_set(set))
     }
 
     /// The files that [`Templates::load`] reads.
@@ -148,10 +148,10 @@ impl Templates {
         for (name, text) in files {
             set.add(name, text)?;
         }
-        Ok(Self::over(set))
+        Ok(Self::from_set(set))
     }
 
-    fn over(set: Set) -> Self {
+    fn from_set(set: Set) -> Self {
         Templates { set: Arc::new(set), clock: Clock::system(), parsed: Mutex::default() }
     }
 
@@ -173,9 +173,9 @@ impl Templates {
     /// Whether `source` can call a template that the user has defined or redefined, and that reads the alerts. Such a
     /// template may list any of the alerts.
     #[must_use]
-    pub fn has_own_list(&self, source: &str) -> bool {
+    pub fn has_custom_list(&self, source: &str) -> bool {
         let has_call = source.contains("{{") && (source.contains("template") || source.contains("block"));
-        has_call && self.program(source).is_ok_and(|program| program.has_own_list(&self.set))
+        has_call && self.program(source).is_ok_and(|program| program.has_custom_list(&self.set))
     }
 
     /// Renders `source` as plain text. An empty source gives the empty string.

@@ -145,29 +145,29 @@ impl Program {
 
     /// Whether this program can call a user-defined template that reads the alerts. A built-in template counts as
     /// user-defined if a user-defined one calls it. See [`Templates::has_custom_list`].
-    pub fn has_own_list(&self, set: &Set) -> bool {
+    pub fn has_custom_list(&self, set: &Set) -> bool {
         let reads_alerts = |pipe: &Pipe| ["Alerts", "toJson"].iter().any(|word| pipe.to_string().contains(word));
 
         let mut called = BTreeSet::new();
         let mut unread = Vec::from_iter(self.main.root.iter().map(|node| (node, false)));
-        while let Some((node, is_own)) = unread.pop() {
-            let (pipe, is_own) = match node {
+        while let Some((node, is_custom)) = unread.pop() {
+            let (pipe, is_custom) = match node {
                 Node::Template { name, pipe, .. } => {
-                    let is_own = is_own || self.local.contains_key(name) || !set.is_shipped(name);
-                    let body = self.find(set, name).filter(|_| called.insert((name, is_own)));
-                    unread.extend(body.into_iter().flat_map(|tree| &tree.root).map(|node| (node, is_own)));
-                    (pipe.as_ref(), is_own)
+                    let is_custom = is_custom || self.local.contains_key(name) || !set.is_shipped(name);
+                    let body = self.find(set, name).filter(|_| called.insert((name, is_custom)));
+                    unread.extend(body.into_iter().flat_map(|tree| &tree.root).map(|node| (node, is_custom)));
+                    (pipe.as_ref(), is_custom)
                 }
                 Node::If(branch) | Node::With(branch) | Node::Range(branch) => {
                     let bodies = branch.body.iter().chain(branch.otherwise.iter().flatten());
-                    unread.extend(bodies.map(|node| (node, is_own)));
-                    (Some(&branch.pipe), is_own)
+                    unread.extend(bodies.map(|node| (node, is_custom)));
+                    (Some(&branch.pipe), is_custom)
                 }
-                Node::Action(pipe) => (Some(pipe), is_own),
+                Node::Action(pipe) => (Some(pipe), is_custom),
                 Node::Text { .. } | Node::Break(_) | Node::Continue(_) => continue,
             };
 
-            if is_own && pipe.is_some_and(reads_alerts) {
+            if is_custom && pipe.is_some_and(reads_alerts) {
                 return true;
             }
         }

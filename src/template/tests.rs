@@ -60,9 +60,9 @@ fn notification() -> Notification {
         is_new_incident: false,
         was_deferred: false,
         cannot_wait: false,
-        handed_over: Default::default(),
+        body_sent: Default::default(),
         memory_budget: usize::MAX,
-        faults: Default::default(),
+        degradations: Default::default(),
     }
 }
 
@@ -143,7 +143,7 @@ fn only_gos_own_functions_pass_the_syntax_check_of_urls() {
 }
 
 #[test]
-fn functions_since_0_34_work() {
+fn the_functions_added_in_0_34_give_the_expected_results() {
     for (source, output) in [
         (r#"{{ .GroupLabels.Names.Join "," }}|{{ .CommonLabels.Values.Join "-" }}"#, "alertname|A-j"),
         (r#"{{ base64encode "a>?" }} {{ base64decode "YT4_" }}"#, "YT4_ a>?"),
@@ -290,7 +290,7 @@ fn values_in_scripts_are_json_and_elsewhere_text() {
 }
 
 #[test]
-fn html_errors_name_the_place_in_the_template() {
+fn html_errors_name_the_position_in_the_template() {
     assert_eq!(
         html("<a {{ if true }}href=\"{{ else }}title={{ end }}x\">").unwrap_err(),
         "html/template::1:9: {{if}} branches end in different contexts: {stateURL delimDoubleQuote urlPartNone jsCtxRegexp [] attrURL elementNone <nil>}, {stateBeforeValue delimNone urlPartNone jsCtxRegexp [] attrNone elementNone <nil>}"
@@ -433,8 +433,8 @@ fn mutated() -> impl Strategy<Value = String> {
     )
         .prop_map(|(seed, edits)| {
             let mut chars: Vec<char> = seed.chars().collect();
-            for (place, removed, inserted) in edits {
-                let at = place.index(chars.len() + 1);
+            for (position, removed, inserted) in edits {
+                let at = position.index(chars.len() + 1);
                 let end = (at + removed).min(chars.len());
                 chars.splice(at..end, inserted.chars());
             }
@@ -567,7 +567,7 @@ fn only_calls_count_as_uses_of_our_own_functions() {
 }
 
 #[test]
-fn a_function_gets_more_json_than_the_text_has_room_for() {
+fn json_passed_to_a_function_is_not_cut_to_the_output_limit() {
     let source = "{{ toJson .Alerts | trunc 2 }} {{ contains `resolved` (toJson .Alerts) }} end";
     let rendered = shipped().text_within(source, &data(), 50).unwrap();
     assert_eq!((rendered.text.as_str(), rendered.is_whole), ("[{ true end", true));
@@ -611,20 +611,20 @@ fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
 }
 
 #[test]
-fn a_users_list_is_known_by_its_definition_and_not_by_its_name() {
+fn a_custom_list_is_detected_by_its_definition_and_not_by_its_name() {
     let call = |name: &str| format!("{{{{ if .Status }}}}{{{{ template `{name}` . }}}}{{{{ end }}}}");
-    let has_own_list = |name: &str, body: &str, source: &str| {
+    let has_custom_list = |name: &str, body: &str, source: &str| {
         let file = format!("{{{{ define `{name}` }}}}{body}{{{{ end }}}}");
-        Templates::from_texts([("own.tmpl", &*file)]).unwrap().has_own_list(source)
+        Templates::from_texts([("own.tmpl", &*file)]).unwrap().has_custom_list(source)
     };
 
     let list = "{{ range .Alerts }}{{ .Labels.instance }}{{ end }}";
     for name in ["team.hosts", "team.default.hosts", "discord.default.content"] {
-        assert!(has_own_list(name, list, &call(name)), "{name}");
-        assert!(has_own_list(name, &call("discord.default.message"), &call(name)), "{name}");
-        assert!(!has_own_list(name, &format!("ALARM{}", call(name)), &call(name)), "{name}");
-        assert!(!has_own_list(name, list, &call("discord.default.message")), "{name}");
+        assert!(has_custom_list(name, list, &call(name)), "{name}");
+        assert!(has_custom_list(name, &call("discord.default.message"), &call(name)), "{name}");
+        assert!(!has_custom_list(name, &format!("ALARM{}", call(name)), &call(name)), "{name}");
+        assert!(!has_custom_list(name, list, &call("discord.default.message")), "{name}");
     }
-    assert!(has_own_list("__subject", list, &call("slack.default.title")), "through a shipped one");
-    assert!(!has_own_list("__subject", "ALARM", &call("slack.default.title")));
+    assert!(has_custom_list("__subject", list, &call("slack.default.title")), "through a shipped one");
+    assert!(!has_custom_list("__subject", "ALARM", &call("slack.default.title")));
 }

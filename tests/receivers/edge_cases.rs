@@ -151,7 +151,7 @@ async fn a_failing_template_is_replaced_by_a_fallback() {
         let notification = firing();
         let text = Running::new(service, service.broken, vec![]).await.notified(&notification, "template").await;
         assert!(text.contains("High"), "{}: {text}", service.name);
-        assert!(notification.faults.text().unwrap().contains(service.name), "the log of decisions names it");
+        assert!(notification.degradations.text().unwrap().contains(service.name), "the log of decisions names it");
     }
 }
 

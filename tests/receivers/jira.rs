@@ -141,7 +141,7 @@ async fn an_issue_that_cannot_be_edited_is_still_closed_and_opened_again() {
         for (notification, id) in [(resolved(), "31"), (firing(), "41")] {
             notifier.notify(&notification).await.unwrap();
             assert_eq!(vendor.last().json(), json!({"transition": {"id": id}}));
-            assert!(notification.faults.text().unwrap().contains("jira did not take an update"));
+            assert!(notification.degradations.text().unwrap().contains("jira did not take an update"));
         }
         assert!(notifier.notify(&update()).await.is_err(), "without a transition nothing has arrived");
     }
@@ -175,7 +175,7 @@ async fn a_project_without_labels_gets_no_issue_and_no_field_is_called_left_out(
         let notification = firing();
         let error = build(&config_with(&vendor.address.to_string(), labels)).notify(&notification).await.unwrap_err();
         assert!(error.message.contains("labels"), "{error}");
-        assert_eq!(notification.faults.text(), None);
+        assert_eq!(notification.degradations.text(), None);
     }
 }
 

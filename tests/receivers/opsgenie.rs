@@ -88,7 +88,7 @@ async fn a_refused_update_only_degrades_the_delivery() {
         build(&config_with(&vendor.address.to_string(), ", update_alerts: true")).notify(&notification).await.unwrap();
 
         let fault = format!("opsgenie did not take an update: unexpected status code {status}: <redacted>");
-        assert_eq!(notification.faults.text(), Some(fault));
+        assert_eq!(notification.degradations.text(), Some(fault));
         assert_eq!(vendor.seen().len(), 3);
         assert!(vendor.last().uri.contains("/description"));
     }
@@ -114,7 +114,7 @@ async fn the_message_is_cut_and_a_note_whose_template_fails_is_left_out() {
     let notification = firing();
     build(&broken).notify(&notification).await.unwrap();
     assert_eq!(vendor.last().json()["note"], json!(null));
-    assert!(notification.faults.text().unwrap().starts_with("the template of opsgenie note fails: "));
+    assert!(notification.degradations.text().unwrap().starts_with("the template of opsgenie note fails: "));
 }
 
 #[tokio::test(start_paused = true)]

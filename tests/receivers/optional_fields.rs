@@ -16,7 +16,7 @@ async fn degraded(name: &str, settings: &str, refusals: Vec<Answer>) -> String {
     let running = Running::new(named(name), settings, refusals).await;
     let notification = update();
     running.notified(&notification, settings).await;
-    assert!(notification.faults.text().is_some(), "{name}: {settings}");
+    assert!(notification.degradations.text().is_some(), "{name}: {settings}");
 
     let request = running.vendor.last();
     request.uri + &request.body
@@ -44,7 +44,7 @@ async fn a_blank_value_or_another_spelling_is_no_fault() {
         let notification = update();
         running.notified(&notification, priority).await;
         assert_eq!(running.vendor.last().json()["priority"], wanted);
-        assert_eq!(notification.faults.text(), None);
+        assert_eq!(notification.degradations.text(), None);
     }
 }
 
@@ -107,7 +107,7 @@ async fn a_webhook_posts_to_its_own_channel_if_the_template_gives_none_that_exis
         for channel in ["{{ .Nope }}", "team-{{ .CommonLabels.team }}"] {
             let notification = update();
             with(channel).notify(&notification).await.unwrap();
-            assert!(notification.faults.has(Degradation::Template), "{start} {channel}");
+            assert!(notification.degradations.has(Degradation::Template), "{start} {channel}");
         }
         assert!(with("private").notify(&update()).await.is_err(), "{start}");
     }

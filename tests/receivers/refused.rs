@@ -62,7 +62,7 @@ async fn every_group_gets_through_in_its_first_attempt() {
             let notification = group(name, "s");
             notifier.notify(&notification).await.unwrap_or_else(|error| panic!("{list}: {error}"));
             assert!(vendor.last().body.contains(name), "{list}");
-            assert!(notification.faults.text().unwrap().contains("refuses the text"), "{list}");
+            assert!(notification.degradations.text().unwrap().contains("refuses the text"), "{list}");
         }
     }
 }
@@ -130,7 +130,7 @@ async fn a_refused_mail_is_sent_again_as_configured_after_a_wait() {
 
         assert!(mail.contains("Subject: OPEN api") && mail.contains("runbook"), "{mail}");
         assert!(clock.monotonic() - began >= Duration::from_secs(seconds));
-        assert_eq!(notification.faults.text(), None);
+        assert_eq!(notification.degradations.text(), None);
     }
 }
 
@@ -141,7 +141,7 @@ async fn only_the_last_form_of_a_mail_replaces_its_subject() {
         let mail = mail_after(refusals, &notification).await;
 
         assert!(mail.contains(subject) && !mail.contains("runbook"), "{mail}");
-        assert!(notification.faults.has(Degradation::Plainer));
+        assert!(notification.degradations.has(Degradation::Plainer));
     }
 }
 
@@ -165,5 +165,5 @@ async fn a_retry_gets_the_plainer_forms_if_its_refusal_is_another_one() {
 
     let retry = Notification { has_tried_forms: true, ..firing() };
     running.notifier.notify(&retry).await.unwrap();
-    assert!(retry.faults.has(Degradation::Plainer));
+    assert!(retry.degradations.has(Degradation::Plainer));
 }

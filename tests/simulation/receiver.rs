@@ -320,7 +320,7 @@ fn answer_of(end: End) -> Answer {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: false,
+            is_template_error: false,
         })
     };
     match end {
@@ -334,7 +334,7 @@ fn answer_of(end: End) -> Answer {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: false,
+            is_template_error: false,
         }),
         End::BadGateway => error("unexpected status code 502", FailureReason::ServerError, Progress::Refused),
         End::NotSent => error("connection refused", FailureReason::Other, Progress::NotSent),

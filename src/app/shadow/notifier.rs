@@ -76,7 +76,7 @@ impl Dropping {
         let noted = fallbacks.entry((Arc::clone(&sent.receiver), self.name())).or_default();
         *noted = Fallback {
             at: sent.now,
-            fault: sent.faults.text().unwrap_or_default().chars().take(FAULT_CHARS_MAX).collect(),
+            fault: sent.degradations.text().unwrap_or_default().chars().take(FAULT_CHARS_MAX).collect(),
             receiver: sent.receiver.to_string(),
             integration: self.name(),
             count: noted.count + 1,
@@ -98,7 +98,7 @@ impl Notifier for Dropping {
             }
 
             self.note_sent(notification);
-            if notification.faults.has(Degradation::Template) {
+            if notification.degradations.has(Degradation::Template) {
                 self.note_fallback(notification);
             }
             Ok(Receipt::default())

@@ -89,8 +89,8 @@ async fn fault(
 
     let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await.ok()?;
 
-    let failure = outcome.err().filter(|error| error.is_of_template);
-    notification.faults.text().or_else(|| failure.map(|error| error.message))
+    let failure = outcome.err().filter(|error| error.is_template_error);
+    notification.degradations.text().or_else(|| failure.map(|error| error.message))
 }
 
 #[cfg(test)]

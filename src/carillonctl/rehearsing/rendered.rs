@@ -11,7 +11,7 @@ use crate::{
     app::{BUILD, rehearsal::Sent},
     base::{clock::Clock, random::Random},
     config::Loaded,
-    integrations::{Faults, Notification, Notifier, Pacers, trial},
+    integrations::{Degradations, Notification, Notifier, Pacers, trial},
     net::http_client::DryRun,
     template::{TemplateError, Templates},
 };
@@ -78,7 +78,7 @@ impl<'l> Renderer<'l> {
 
     async fn dry_run(&self, (notifier, dry_run): (Box<dyn Notifier>, DryRun), sent: &Sent) -> Result<Rendered, String> {
         let hide = |text: &str| self.loaded.expansion.hide(text);
-        let notification = Notification { faults: Faults::default(), ..sent.notification.clone() };
+        let notification = Notification { degradations: Degradations::default(), ..sent.notification.clone() };
         let outcome = tokio::time::timeout(TIMEOUT, notifier.notify(&notification)).await;
 
         let raw = match outcome.map_err(|_| "it does not finish")? {
@@ -88,7 +88,7 @@ impl<'l> Renderer<'l> {
         };
 
         let (text, html) = readable(&raw);
-        let fault = notification.faults.text().as_deref().map(hide);
+        let fault = notification.degradations.text().as_deref().map(hide);
         Ok(Rendered { text: hide(&text), html: html.as_deref().map(hide), fault, raw: hide(&raw) })
     }
 }

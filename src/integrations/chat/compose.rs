@@ -10,7 +10,7 @@ use crate::{
     integrations::{
         Form, Notification,
         common::{
-            fallback::{self, Fallback},
+            fallback::{self, SubstituteText},
             limit::largest,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
             shorten::{Shortener, Syntax},
@@ -172,29 +172,29 @@ impl<'a> Composer<'a> {
         let frame = part.clone();
         let fits = |text: &str| self.service.fits(&[Arc::new(Part { text: text.to_owned(), ..frame.clone() })]);
 
-        if let Some(text) = self.plainer_text(&fits, part) {
+        if let Some(text) = self.substitute_for_form(&fits, part) {
             return text;
         }
 
         if self.templates.is_default(&self.options.text) {
             self.default_text(&fits, part)
         } else {
-            self.own_text(&fits, part)
+            self.custom_text(&fits, part)
         }
     }
 
     /// Returns the substitute text for the notification's plainer form, shortened to fit. `None` for
     /// `Form::Configured`.
-    fn plainer_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
+    fn substitute_for_form(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
         let markup = self.service.markup();
-        let text = markup.escape(&Fallback::Alerts.in_form(self.notification)?);
-        Fallback::Alerts.note_cut(self.notification);
+        let text = markup.escape(&SubstituteText::Alerts.in_form(self.notification)?);
+        SubstituteText::Alerts.note_cut(self.notification);
         if fits(&text) {
             return Some(text);
         }
 
         self.notification.note_shortened();
-        let text = markup.escape(&Fallback::Alerts.in_form(&self.notification.with_new_first())?);
+        let text = markup.escape(&SubstituteText::Alerts.in_form(&self.notification.with_new_first())?);
         Some(self.truncated(&text, 0, fits, part))
     }
 
@@ -203,7 +203,7 @@ impl<'a> Composer<'a> {
     fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);
-        let text = |count| self.text_or_fallback(self.notification, &self.data.with_first(count)).text;
+        let text = |count| self.text_or_substitute(self.notification, &self.data.with_first(count)).text;
         let listing = |count| {
             let text = text(count) + &self.more(alerts - count);
             fits(&text).then_some(text)
@@ -223,7 +223,7 @@ impl<'a> Composer<'a> {
         self.truncated(&text(1), alerts.saturating_sub(1), fits, part)
     }
 
-    fn own_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
+    fn custom_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let markup = self.service.markup();
         let wanted = self.alerts_wanted();
         self.notification.note_listed(wanted);
@@ -234,7 +234,7 @@ impl<'a> Composer<'a> {
         };
         data.at_mobiles.clone_from(&self.data.at_mobiles);
 
-        let mut all = self.text_or_fallback(self.notification, &data);
+        let mut all = self.text_or_substitute(self.notification, &data);
         let text = all.text.clone() + &self.more(self.notification.alerts.len() - wanted);
         if all.is_whole && fits(&text) {
             return text;
@@ -243,7 +243,7 @@ impl<'a> Composer<'a> {
         part.warnings.push("Truncated text".to_owned());
         self.notification.note_shortened();
         if !self.notification.has_new_first() {
-            all = self.text_or_fallback(&self.notification.with_new_first(), &data.with_new_first());
+            all = self.text_or_substitute(&self.notification.with_new_first(), &data.with_new_first());
         }
 
         let shortener = Shortener {
@@ -281,10 +281,10 @@ impl<'a> Composer<'a> {
         largest(text.len().min(TEXT_BYTES_MAX), beginning).map(|(text, _)| text).unwrap_or_default()
     }
 
-    fn text_or_fallback(&self, notification: &Notification, data: &Data) -> Rendered {
+    fn text_or_substitute(&self, notification: &Notification, data: &Data) -> Rendered {
         self.text(data, FIELD_BYTES_MAX).unwrap_or_else(|error| {
-            Fallback::Alerts.note_cut(notification);
-            Rendered::whole(self.service.markup().escape(&self.fallback(notification, "text", &error)))
+            SubstituteText::Alerts.note_cut(notification);
+            Rendered::whole(self.service.markup().escape(&self.substitute(notification, "text", &error)))
         })
     }
 
@@ -313,21 +313,21 @@ impl<'a> Composer<'a> {
     fn field(&self, field: &str, source: &str) -> String {
         // The configured title contains the keyword that a robot may require, so only the plainest form replaces it.
         if self.notification.form == Form::Subject
-            && let Some(plainer) = Fallback::of(field).in_form(self.notification)
+            && let Some(replacement) = SubstituteText::of(field).in_form(self.notification)
         {
-            return plainer;
+            return replacement;
         }
 
         match self.templates.text_within(source, &self.data, FIELD_BYTES_MAX) {
             Ok(rendered) => rendered.text,
-            Err(error) => self.fallback(self.notification, field, &error),
+            Err(error) => self.substitute(self.notification, field, &error),
         }
     }
 
-    fn fallback(&self, notification: &Notification, field: &str, error: &TemplateError) -> String {
-        let fallback = Fallback::of(field);
-        fallback.note(notification, self.service.name(), field, error);
-        fallback.text(notification, field, error)
+    fn substitute(&self, notification: &Notification, field: &str, error: &TemplateError) -> String {
+        let substitute = SubstituteText::of(field);
+        substitute.note(notification, self.service.name(), field, error);
+        substitute.text(notification, field, error)
     }
 }
 

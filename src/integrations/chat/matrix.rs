@@ -115,7 +115,7 @@ impl Service for Matrix {
         MESSAGES_PER_MINUTE
     }
 
-    fn has_own_limit(&self) -> bool {
+    fn has_server_specific_limit(&self) -> bool {
         true
     }
 
@@ -164,7 +164,7 @@ impl Account<'_> {
         let mut response = self.exchange(request.clone()).await?;
         if response.status == 403 {
             let joined = self.exchange(post(self.url("join", &self.to.room, ""), &json!({}))).await?;
-            self.field(&joined, "room_id").map_err(NotifyError::not_of_text)?;
+            self.field(&joined, "room_id").map_err(NotifyError::not_caused_by_text)?;
             response = self.exchange(request).await?;
         }
 
@@ -182,7 +182,7 @@ impl Account<'_> {
         }
 
         let response = self.exchange(Request::get(self.url("directory/room", &self.to.room, ""))).await?;
-        self.field(&response, "room_id").map_err(NotifyError::not_of_text)
+        self.field(&response, "room_id").map_err(NotifyError::not_caused_by_text)
     }
 
     fn url(&self, before: &str, room: &str, after: &str) -> String {

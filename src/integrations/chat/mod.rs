@@ -24,7 +24,7 @@ use tokio::time::Instant;
 pub use self::pacer::Pacers;
 use self::{
     compose::{Composer, Part},
-    pacer::{Pacer, Sent},
+    pacer::{Pacer, SendResult},
     service::{Destination, Refusal, Remedy, Service},
 };
 use super::{
@@ -213,7 +213,7 @@ impl Chat {
 
     /// Sends `parts` as one message. If the service refuses its thread or its mentions, sends it once more without
     /// them.
-    async fn send(&self, pacer: &Pacer, destination: &Destination, parts: &[Arc<Part>]) -> Sent {
+    async fn send(&self, pacer: &Pacer, destination: &Destination, parts: &[Arc<Part>]) -> SendResult {
         let Refusal { error, remedy } = match self.request(destination, parts).await {
             Ok(thread) => return Ok(thread),
             Err(refusal) => refusal,

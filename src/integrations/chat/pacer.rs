@@ -55,8 +55,8 @@ const PARTS_MAX: usize = 50;
 const HALVES_MAX: usize = 1024;
 
 /// The result of sending a message. On success it has the id of the message's thread, if there is one.
-pub(super) type Sent = Result<Option<String>, NotifyError>;
-type SentFuture = BoxFuture<'static, Sent>;
+pub(super) type SendResult = Result<Option<String>, NotifyError>;
+type SendFuture = BoxFuture<'static, SendResult>;
 
 /// The rate limiters of all chat addresses. There is one instance per process, so that they survive reloads. Clones
 /// share the state.
@@ -67,7 +67,7 @@ pub struct Pacers(Arc<Mutex<HashMap<String, Arc<Pacer>>>>);
 pub(super) struct Pacer {
     clock: Clock,
     messages_per_minute: u32,
-    has_own_limit: bool,
+    has_server_specific_limit: bool,
     state: Mutex<State>,
 }
 
@@ -111,7 +111,7 @@ struct OpenMessage {
     at: Instant,
     key: MergeKey,
     parts: Vec<Weak<Part>>,
-    sent: Option<WeakShared<SentFuture>>,
+    outcome: Option<WeakShared<SendFuture>>,
 }
 
 impl Pacers {
@@ -151,7 +151,7 @@ impl Pacer {
         Pacer {
             clock: clock.clone(),
             messages_per_minute,
-            has_own_limit: service.has_own_limit(),
+            has_server_specific_limit: service.has_server_specific_limit(),
             state: Mutex::new(state),
         }
     }
@@ -222,26 +222,31 @@ impl Pacer {
         service: &dyn Service,
         destination: Destination,
         part: Arc<Part>,
-        send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture + Send + 'static,
-    ) -> Sent {
-        let sent = {
+        send: impl FnOnce(Vec<Arc<Part>>) -> SendFuture + Send + 'static,
+    ) -> SendResult {
+        let outcome = {
             let mut state = self.state.lock();
             let now = self.clock.monotonic();
             let key = state.merge_key(destination, part.origin);
             state.open.retain(|message| message.parts.iter().any(|part| part.strong_count() > 0));
 
             let mut same_key = state.open.iter_mut().filter(|message| message.key == key);
-            if let Some(sent) = same_key.find_map(|message| message.join(service, &part)) {
-                sent
+            if let Some(outcome) = same_key.find_map(|message| message.join(service, &part)) {
+                outcome
             } else {
                 let at = state.book_request(now + GATHER)?;
-                let sent = Arc::clone(self).send_at(at, send).boxed().shared();
-                state.open.push(OpenMessage { at, key, parts: vec![Arc::downgrade(&part)], sent: sent.downgrade() });
-                sent
+                let outcome = Arc::clone(self).send_at(at, send).boxed().shared();
+                state.open.push(OpenMessage {
+                    at,
+                    key,
+                    parts: vec![Arc::downgrade(&part)],
+                    outcome: outcome.downgrade(),
+                });
+                outcome
             }
         };
 
-        sent.await
+        outcome.await
     }
 
     /// Waits until one more request may be sent.
@@ -266,7 +271,7 @@ impl Pacer {
         }
     }
 
-    async fn send_at(self: Arc<Self>, at: Instant, send: impl FnOnce(Vec<Arc<Part>>) -> SentFuture) -> Sent {
+    async fn send_at(self: Arc<Self>, at: Instant, send: impl FnOnce(Vec<Arc<Part>>) -> SendFuture) -> SendResult {
         sleep_until(at).await;
 
         let message = self.state.lock().open.extract_if(.., |message| message.at == at).next();
@@ -274,18 +279,18 @@ impl Pacer {
         parts.sort_by(|a, b| (!a.is_firing, &a.title, &a.id).cmp(&(!b.is_firing, &b.title, &b.id)));
 
         self.check_not_paused()?;
-        let sent = send(parts.clone()).await;
-        self.record_outcome(&sent, &parts);
-        sent
+        let outcome = send(parts.clone()).await;
+        self.record_outcome(&outcome, &parts);
+        outcome
     }
 
     /// Updates the state after a request. Success clears the splits of `parts`. A rate-limit error pauses the address
     /// for as long as the service demands.
-    fn record_outcome(&self, sent: &Sent, parts: &[Arc<Part>]) {
+    fn record_outcome(&self, outcome: &SendResult, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
 
-        match sent {
+        match outcome {
             Ok(_) => {
                 state.accepted_at = Some(now);
                 for part in parts {
@@ -298,7 +303,7 @@ impl Pacer {
 
                 // The interval that the server demands runs from the last accepted message to the end of the pause.
                 let demanded = state.accepted_at.map(|accepted| until.saturating_duration_since(accepted));
-                if self.has_own_limit
+                if self.has_server_specific_limit
                     && let Some(interval) = demanded
                     && interval <= LEARNED_MAX
                 {
@@ -357,17 +362,17 @@ impl OpenMessage {
 
     /// Adds `part` to this message, and returns the future of the message's result. Returns `None` if the part does not
     /// fit, or if the message was cancelled.
-    fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SentFuture>> {
-        let sent = self.sent.as_ref()?;
+    fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SendFuture>> {
+        let outcome = self.outcome.as_ref()?;
         let mut parts = self.live_parts();
         parts.push(Arc::clone(part));
         if !fits(service, &parts) {
             return None;
         }
 
-        let sent = sent.upgrade()?;
+        let outcome = outcome.upgrade()?;
         self.parts.push(Arc::downgrade(part));
-        Some(sent)
+        Some(outcome)
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) trait Service: Send + Sync + 'static {
     fn messages_per_minute(&self) -> u32;
 
     /// Whether each server sets its own rate limit, which then has to be learned from the waits that it demands.
-    fn has_own_limit(&self) -> bool {
+    fn has_server_specific_limit(&self) -> bool {
         false
     }
 

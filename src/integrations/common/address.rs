@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_found_behind_the_user() {
+    fn the_host_of_a_url_excludes_its_user_info() {
         assert_eq!(host("https://u:p@x.atlassian.net:8/rest/api/2?y"), "x.atlassian.net:8");
         assert_eq!(host("http://h"), "h");
     }
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_parameter_joins_those_that_are_there() {
+    fn a_new_parameter_is_sorted_into_the_existing_query() {
         assert_eq!(with_parameter("http://h/a", "k", "v w"), "http://h/a?k=v+w");
         assert_eq!(with_parameter("http://h/a?q=1&k=0&b=2#f", "k", "v"), "http://h/a?b=2&k=v&q=1");
     }

@@ -13,7 +13,7 @@ use crate::{
 const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
 /// The annotations that describe an alert in a sentence, in order of preference.
-const SENTENCES: [&str; 3] = ["summary", "description", "message"];
+const SUMMARY_ANNOTATIONS: [&str; 3] = ["summary", "description", "message"];
 /// The fields that neither describe the problem nor add a recipient. A service may refuse any of them, so they are left
 /// empty in the plainest form, [`Form::Subject`].
 const DISPENSABLE: [&str; 22] = [
@@ -43,7 +43,7 @@ const DISPENSABLE: [&str; 22] = [
 
 /// The kind of text that replaces a field when its template fails or the service refuses the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fallback {
+pub enum SubstituteText {
     /// One line that names the group.
     Subject,
     /// One line for each alert, followed by the reason for the substitution.
@@ -54,15 +54,15 @@ pub enum Fallback {
     Dispensable,
 }
 
-impl Fallback {
+impl SubstituteText {
     /// Returns the kind of substitute for the field named `field`.
     #[must_use]
     pub fn of(field: &str) -> Self {
         match field {
-            "title" | "summary" | "subject" | "fallback" => Fallback::Subject,
-            "text" | "message" | "html" | "state_message" | "description" => Fallback::Alerts,
-            _ if DISPENSABLE.contains(&field) => Fallback::Dispensable,
-            _ => Fallback::Nothing,
+            "title" | "summary" | "subject" | "fallback" => SubstituteText::Subject,
+            "text" | "message" | "html" | "state_message" | "description" => SubstituteText::Alerts,
+            _ if DISPENSABLE.contains(&field) => SubstituteText::Dispensable,
+            _ => SubstituteText::Nothing,
         }
     }
 
@@ -71,18 +71,18 @@ impl Fallback {
     #[must_use]
     pub fn in_form(self, notification: &Notification) -> Option<String> {
         match (self, notification.form) {
-            (Fallback::Nothing, _) | (_, Form::Configured) | (Fallback::Dispensable, Form::Plain) => None,
-            (Fallback::Dispensable, Form::Subject) => Some(String::new()),
-            (Fallback::Subject, _) => Some(subject(notification)),
-            (Fallback::Alerts, Form::Plain) => Some(alerts(notification) + REFUSED),
-            (Fallback::Alerts, Form::Subject) => Some(format!("{}\n{REFUSED}", subject(notification))),
+            (SubstituteText::Nothing, _) | (_, Form::Configured) | (SubstituteText::Dispensable, Form::Plain) => None,
+            (SubstituteText::Dispensable, Form::Subject) => Some(String::new()),
+            (SubstituteText::Subject, _) => Some(subject(notification)),
+            (SubstituteText::Alerts, Form::Plain) => Some(alerts(notification) + REFUSED),
+            (SubstituteText::Alerts, Form::Subject) => Some(format!("{}\n{REFUSED}", subject(notification))),
         }
     }
 
     /// Records the template `error` as a degradation of `notification`, and logs it the first time.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
-        let fault = format!("the template of {integration} {field} fails: {error}");
-        let is_new = notification.faults.note(Degradation::Template, fault);
+        let degradation = format!("the template of {integration} {field} fails: {error}");
+        let is_new = notification.degradations.note(Degradation::Template, degradation);
         if is_new {
             tracing::warn!(component = "dispatcher", receiver = &*notification.receiver, integration, field, err = %error,
                 "Template failed, sending a fallback text");
@@ -92,8 +92,8 @@ impl Fallback {
     /// Records in `notification` which alerts this substitute omits. Call it if no other field lists the alerts.
     pub fn note_cut(self, notification: &Notification) {
         match (self, notification.form) {
-            (Fallback::Alerts, Form::Subject) => notification.note_shortened(),
-            (Fallback::Alerts, _) => notification.note_listed(ALERTS_MAX),
+            (SubstituteText::Alerts, Form::Subject) => notification.note_shortened(),
+            (SubstituteText::Alerts, _) => notification.note_listed(ALERTS_MAX),
             _ => {}
         }
     }
@@ -102,9 +102,9 @@ impl Fallback {
     #[must_use]
     pub fn text(self, notification: &Notification, field: &str, error: &TemplateError) -> String {
         match self {
-            Fallback::Subject => format!("{} (the template of {field} fails)", subject(notification)),
-            Fallback::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
-            Fallback::Nothing | Fallback::Dispensable => String::new(),
+            SubstituteText::Subject => format!("{} (the template of {field} fails)", subject(notification)),
+            SubstituteText::Alerts => format!("{}\nThe template of {field} fails: {error}", alerts(notification)),
+            SubstituteText::Nothing | SubstituteText::Dispensable => String::new(),
         }
     }
 }
@@ -142,7 +142,7 @@ fn alerts(notification: &Notification) -> String {
             let _ = write!(out, " {name}={value}");
         }
 
-        if let Some(sentence) = SENTENCES.iter().find_map(|name| alert.annotations.get(name)) {
+        if let Some(sentence) = SUMMARY_ANNOTATIONS.iter().find_map(|name| alert.annotations.get(name)) {
             out.extend([": ", sentence]);
         }
         out.push('\n');

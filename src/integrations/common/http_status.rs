@@ -41,9 +41,9 @@ pub fn check_with(
 ) -> Result<(), NotifyError> {
     let status = response.status;
     if (200..300).contains(&status) {
-        let Some(place) = &response.lost_at else { return Ok(()) };
+        let Some(host) = &response.lost_at else { return Ok(()) };
         return Err(refused(&format!(
-            "the receiver redirects to {place} in a way that loses the message: set the address to where it leads"
+            "the receiver redirects to {host} in a way that loses the message: set the address to where it leads"
         )));
     }
 
@@ -61,7 +61,7 @@ pub fn check_with(
         retry_after: wait,
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
         may_be_content: matches!(status, 400 | 413 | 422),
-        is_of_template: false,
+        is_template_error: false,
     })
 }
 
@@ -100,7 +100,7 @@ pub fn refused(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -121,7 +121,7 @@ pub fn unreadable(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -148,7 +148,7 @@ pub fn no_answer(error: HttpError) -> NotifyError {
         message: error.message,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -163,7 +163,7 @@ pub fn unsendable(message: impl Into<String>) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_is_read_in_both_forms() {
+    fn retry_after_is_read_as_seconds_or_as_a_date() {
         let with = |value: &'static str| {
             let mut response = answer(429, "");
             response.headers.insert(RETRY_AFTER, HeaderValue::from_static(value));

@@ -49,7 +49,7 @@ impl Limit {
     }
 
     #[must_use]
-    pub fn holds(self, text: &str) -> bool {
+    pub fn allows(self, text: &str) -> bool {
         if matches!(self, Limit::StrictHtml { bytes, .. } if text.len() > bytes) {
             return false;
         }
@@ -81,7 +81,7 @@ impl Limit {
             Limit::StrictHtml { runes, .. } => {
                 let attempt = |text: &str, limit| {
                     let cut = cut_html(text, limit);
-                    self.holds(&cut).then_some(cut)
+                    self.allows(&cut).then_some(cut)
                 };
                 let longest = |text: &str| largest(runes, |limit| attempt(text, limit));
 
@@ -94,7 +94,7 @@ impl Limit {
 
     /// Returns what is left of this limit after `text` has been counted against it.
     #[must_use]
-    pub fn beside(self, text: &str) -> Self {
+    pub fn remaining_after(self, text: &str) -> Self {
         let left = self.limit().saturating_sub(self.length(text));
         match self {
             Limit::Runes(_) => Limit::Runes(left),
@@ -110,12 +110,12 @@ impl Limit {
 }
 
 fn cut_json(text: &str, limit: usize) -> String {
-    let Some(room) = limit.checked_sub(MARK.len()) else { return String::new() };
+    let Some(budget) = limit.checked_sub(MARK.len()) else { return String::new() };
 
     let mut used = 0;
     for (at, c) in text.char_indices() {
         used += Limit::JsonBytes(limit).length(c.encode_utf8(&mut [0; 4]));
-        if used > room {
+        if used > budget {
             return text[..at].to_owned() + MARK;
         }
     }
@@ -314,7 +314,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_search_for_a_small_count_finds_the_same() {
+    fn largest_of_few_finds_the_same_count_as_largest() {
         for limit in [0, 1, 15, 16, 17, 700, 5000] {
             let fits = |count| (count <= limit).then_some(());
             assert_eq!(largest_of_few(1000, fits), largest(1000, fits));
@@ -350,27 +350,27 @@ mod tests {
     }
 
     #[test]
-    fn json_counts_its_escapes() {
-        assert!(Limit::JsonBytes(4).holds("a\nb") && !Limit::JsonBytes(3).holds("a\nb"));
+    fn a_json_limit_counts_the_bytes_of_escapes() {
+        assert!(Limit::JsonBytes(4).allows("a\nb") && !Limit::JsonBytes(3).allows("a\nb"));
         assert_eq!(Limit::JsonBytes(7).cut("\n\n\n\n\n"), "\n\n…");
     }
 
     proptest! {
         #[test]
-        fn the_largest_that_fits_is_found(most in 0..70usize, limit in 0..70usize) {
+        fn largest_finds_the_highest_count_that_fits(most in 0..70usize, limit in 0..70usize) {
             let found = largest(most, |count| (count <= limit).then_some(()));
             let wanted = most.min(limit);
             prop_assert_eq!(found.map(|((), count)| count), (wanted > 0).then_some(wanted));
         }
 
         #[test]
-        fn what_is_cut_fits_and_is_a_beginning(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
-            for room in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
-                if !room.holds(&text) {
-                    let cut = room.cut(&text);
-                    prop_assert!(room.holds(&cut), "{room:?} {cut:?}");
+        fn a_truncated_text_fits_its_limit_and_is_a_prefix_of_the_original(text in "[a<>&;/é🔥\n\"b= ]{0,40}", limit in 4..30usize) {
+            for max_length in [Limit::Runes(limit), Limit::Bytes(limit), Limit::JsonBytes(limit), Limit::Html(limit)] {
+                if !max_length.allows(&text) {
+                    let cut = max_length.cut(&text);
+                    prop_assert!(max_length.allows(&cut), "{max_length:?} {cut:?}");
                     let kept = cut.split('…').next().unwrap();
-                    prop_assert!(text.starts_with(kept), "{room:?} {cut:?}");
+                    prop_assert!(text.starts_with(kept), "{max_length:?} {cut:?}");
                 }
             }
         }

@@ -19,7 +19,7 @@ const MENTIONS: [&str; 4] = ["all", "channel", "everyone", "here"];
 #[must_use]
 pub fn escaped(notification: &Notification) -> Option<Notification> {
     let sets = |alert: &'_ Alert| [alert.labels.clone(), alert.annotations.clone()];
-    let is_markup = |labels: &Labels| labels.iter().any(|(_, value)| places(value).next().is_some());
+    let is_markup = |labels: &Labels| labels.iter().any(|(_, value)| markup_offsets(value).next().is_some());
     if !notification.alerts.iter().flat_map(sets).any(|labels| is_markup(&labels)) {
         return None;
     }
@@ -37,7 +37,7 @@ pub fn escaped(notification: &Notification) -> Option<Notification> {
 }
 
 fn escape_labels(labels: &Labels) -> Labels {
-    if labels.iter().all(|(_, value)| places(value).next().is_none()) {
+    if labels.iter().all(|(_, value)| markup_offsets(value).next().is_none()) {
         return labels.clone();
     }
     Labels::from_pairs(labels.iter().map(|(name, value)| (name, escape_text(value))))
@@ -49,7 +49,7 @@ fn escape_text(text: &str) -> String {
 
     let mut out = String::with_capacity(text.len());
     let mut done = 0;
-    for at in places(text) {
+    for at in markup_offsets(text) {
         out.push_str(text.get(done..at).unwrap_or_default());
         // A zero-width space would break a bare URL, so an `@` in a URL is percent-encoded instead.
         if out.ends_with('@') && urls.iter().any(|url| url.contains(&at)) {
@@ -66,7 +66,7 @@ fn escape_text(text: &str) -> String {
 
 /// Returns the offset after the first character of each mention or link in `text`. It finds `<!channel>`, `<@U1>`,
 /// `<http://…|…>`, `](http://…)` and `@everyone`.
-fn places(text: &str) -> impl Iterator<Item = usize> {
+fn markup_offsets(text: &str) -> impl Iterator<Item = usize> {
     text.char_indices().filter_map(move |(at, c)| {
         let rest = text.get(at + 1..)?;
         let is_markup = match c {

@@ -44,9 +44,9 @@ pub fn generic_listing(
 
         let mut list = root.array("alerts");
         let mut writer = AlertWriter::default();
-        for (place, (fingerprint, alert)) in notification.fingerprinted().take(listed).enumerate() {
-            if place % PREFETCH_BATCH == 0 {
-                read_ahead(&alerts[place..listed]);
+        for (index, (fingerprint, alert)) in notification.fingerprinted().take(listed).enumerate() {
+            if index % PREFETCH_BATCH == 0 {
+                read_ahead(&alerts[index..listed]);
             }
             writer.push(list.element(), alert, fingerprint, notification.now);
         }
@@ -82,7 +82,7 @@ pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notifi
     match first_alerts(&notification.alerts, max_alerts) {
         (_, 0) => Cow::Borrowed(notification),
         (kept, _) => {
-            notification.faults.note_cut(notification.fingerprinted().skip(kept.len()));
+            notification.degradations.note_cut(notification.fingerprinted().skip(kept.len()));
             let mut unlisted = notification.alerts.iter().skip(kept.len());
             let has_unlisted_firing = unlisted.any(|alert| !alert.resolved_at(notification.now));
             Cow::Owned(Notification { alerts: kept.to_vec(), has_unlisted_firing, ..notification.clone() })
@@ -183,7 +183,7 @@ impl<'a> Pairs<'a> {
 
         if !self.known.is_some_and(|known| known.shares_names(labels)) {
             self.known = Some(labels);
-            self.heads = labels.names().enumerate().map(|(place, name)| head(place, name)).collect();
+            self.heads = labels.names().enumerate().map(|(index, name)| head(index, name)).collect();
         }
 
         // All values are checked at once, because most single values are too short for the vectorised scan.
@@ -200,8 +200,8 @@ impl<'a> Pairs<'a> {
     }
 }
 
-fn head(place: usize, name: &str) -> String {
-    let mut head = String::from(if place == 0 { "{" } else { "\"," });
+fn head(index: usize, name: &str) -> String {
+    let mut head = String::from(if index == 0 { "{" } else { "\"," });
     push_text(&mut head, name);
     head.push_str(":\"");
     head
@@ -233,8 +233,8 @@ fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Label
     for other in others.iter().map(of) {
         // Alerts of a group nearly always have the same names.
         let is_alike = other.shares_names(labels);
-        common.retain(|(place, (name, value))| {
-            let theirs = if is_alike { other.value_at(*place) } else { other.get(name) };
+        common.retain(|(index, (name, value))| {
+            let theirs = if is_alike { other.value_at(*index) } else { other.get(name) };
             theirs.unwrap_or("") == *value
         });
     }
@@ -289,9 +289,9 @@ mod tests {
             is_new_incident: false,
             was_deferred: false,
             cannot_wait: false,
-            handed_over: Default::default(),
+            body_sent: Default::default(),
             memory_budget: usize::MAX,
-            faults: Default::default(),
+            degradations: Default::default(),
         };
 
         let message: Value = serde_json::from_str(&generic(&notification, 0, "4")).unwrap();

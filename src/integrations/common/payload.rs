@@ -143,14 +143,14 @@ mod tests {
     }
 
     #[test]
-    fn a_text_stays_one_if_its_value_would_lose_something() {
+    fn a_text_stays_a_string_if_parsing_it_would_lose_data() {
         for text in ["Host: a\nHost: b", "Down:\n  host: a\n  host: b", ".nan", "limit: .inf"] {
             assert_eq!(read(text.to_owned()), Payload::Text(text.to_owned()));
         }
     }
 
     #[test]
-    fn a_map_that_is_meant_keeps_the_last_of_a_repeated_key() {
+    fn an_explicit_map_keeps_the_last_value_of_a_repeated_key() {
         assert_eq!(json_of_text(r#"{"a": 1, "a": 2}"#), r#"{"a":2}"#);
         assert_eq!(json_of_text("<<: {a: 1}\na: 2"), r#"{"a":2}"#);
 
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_rendered_structure_holds_is_final() {
+    fn strings_in_a_rendered_structure_are_not_rendered_again() {
         let mut calls = 0;
         let value = Doc::Text("source".to_owned());
         let rendered = render(&value, &mut |_: &str| {
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn the_short_cut_for_words_agrees_with_the_parser() {
+    fn the_fast_path_for_plain_words_agrees_with_the_yaml_parser() {
         for text in ["high load", "a", "prod-eu_1.x", "x - y", "critical", "inf", "e5", "a.b "] {
             assert!(is_plain_word(text));
             assert!(matches!(yaml::value(text), None | Some(Payload::Text(_))), "{text}");

@@ -33,11 +33,11 @@ pub fn truncate_bytes(text: &str, limit: usize) -> (String, bool) {
         return (text.to_owned(), false);
     }
 
-    let (room, mark) = match limit.checked_sub(MARK.len()) {
-        Some(room) => (room, MARK),
+    let (budget, mark) = match limit.checked_sub(MARK.len()) {
+        Some(budget) => (budget, MARK),
         None => (limit, ""),
     };
-    let end = text.floor_char_boundary(room);
+    let end = text.floor_char_boundary(budget);
     (text.get(..end).unwrap_or("").to_owned() + mark, true)
 }
 
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn runes_are_cut_with_a_mark() {
+    fn a_text_over_its_rune_limit_ends_with_an_ellipsis() {
         assert_eq!(truncate_runes("äbcde", 5), ("äbcde".to_owned(), false));
         assert_eq!(truncate_runes("äbcdef", 5), ("äbcd…".to_owned(), true));
         assert_eq!(truncate_runes("äbcdef", 3), ("äbc".to_owned(), true));
@@ -95,7 +95,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_is_longer_than_its_limit(text: String, limit in 0usize..50) {
+        fn no_truncated_text_exceeds_its_limit(text: String, limit in 0usize..50) {
             prop_assert!(truncate_runes(&text, limit).0.chars().count() <= limit);
             prop_assert!(truncate_bytes(&text, limit).0.len() <= limit);
         }

@@ -144,7 +144,7 @@ impl IncidentIo {
             return whole;
         }
 
-        notification.faults.note_cut(notification.fingerprinted().skip(1));
+        notification.degradations.note_cut(notification.fingerprinted().skip(1));
         let shortened = message::generic_listing(notification, max_alerts, 1, MESSAGE_VERSION, metadata);
         let bytes = shortened.len();
         let limit = MESSAGE_BYTES_MAX;

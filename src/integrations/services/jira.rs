@@ -266,7 +266,7 @@ impl Jira {
             firing: notification.is_firing(),
         };
 
-        let found = match Preparation::of(self.search(&group)).await.map_err(NotifyError::not_of_text)? {
+        let found = match Preparation::of(self.search(&group)).await.map_err(NotifyError::not_caused_by_text)? {
             None => self.remembered(&notification.receiver_data).await,
             found => found,
         };
@@ -291,7 +291,7 @@ impl Jira {
             Err(error) if is_final_refusal(&error) => Some(error),
             Err(error) => return Err(error),
         };
-        self.transition(transition, &issue).await.map_err(NotifyError::not_of_text)?;
+        self.transition(transition, &issue).await.map_err(NotifyError::not_caused_by_text)?;
         if let Some(refusal) = refusal {
             render.note_failed_update(refusal);
         }
@@ -383,7 +383,7 @@ impl Jira {
         if written(&self.config.summary) || written(&self.config.description) {
             updated
         } else {
-            updated.map_err(NotifyError::not_of_text)
+            updated.map_err(NotifyError::not_caused_by_text)
         }
     }
 
@@ -515,11 +515,11 @@ impl Jira {
         }
 
         let template = &self.config.description.0.template;
-        let room = Limit::Runes(DESCRIPTION_RUNES_MAX);
+        let max_length = Limit::Runes(DESCRIPTION_RUNES_MAX);
         let description = if self.is_version_3 {
-            render.fitted("description", template, room)?
+            render.fitted("description", template, max_length)?
         } else {
-            render.fitted_as(Syntax::JiraWiki, "description", template, room)?
+            render.fitted_as(Syntax::JiraWiki, "description", template, max_length)?
         };
         if description.is_empty() {
             return Ok(None);

@@ -155,7 +155,7 @@ impl Settings for MattermostConfig {
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let mut attachments: Vec<_> = self.attachments.iter().flatten().cloned().collect();
         if attachments.is_empty() {
-            attachments.push(flat_attachment(self));
+            attachments.push(default_attachment(self));
         }
 
         let sender = Sender::new("mattermost", self.http_config.as_deref(), context)?.escaping_markup();
@@ -238,7 +238,7 @@ impl Mattermost {
 }
 
 /// Builds the default attachment from the top-level fields of `config`.
-fn flat_attachment(config: &MattermostConfig) -> MattermostAttachment {
+fn default_attachment(config: &MattermostConfig) -> MattermostAttachment {
     MattermostAttachment {
         fallback: config.fallback.clone(),
         color: config.color.clone(),

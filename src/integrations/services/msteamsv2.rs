@@ -103,8 +103,8 @@ impl MsTeamsV2 {
         let title = render.runes("title", &self.config.title, TITLE_RUNES_MAX)?;
         // Teams shows a title that begins with a line break as code.
         let title = title.trim_start_matches(['\r', '\n']);
-        let room = Limit::JsonBytes(TEXTS_BYTES_MAX).beside(title);
-        let text = render.fitted("text", &self.config.text, room)?;
+        let max_length = Limit::JsonBytes(TEXTS_BYTES_MAX).remaining_after(title);
+        let text = render.fitted("text", &self.config.text, max_length)?;
 
         Ok(json::body(1024, |out| {
             let mut root = json::object(out);

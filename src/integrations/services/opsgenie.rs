@@ -186,7 +186,7 @@ impl OpsGenie {
             match self.sender.deliver(self.request(call, &key)?, &[429]).await {
                 Ok(_) => {}
                 Err(error) if is_creation => return Err(error),
-                Err(error) if !is_update => return Err(error.not_of_text()),
+                Err(error) if !is_update => return Err(error.not_caused_by_text()),
                 Err(error) if error.retry && !is_new => return Err(after_creation(error)),
                 Err(error) => render.note_failed_update(error),
             }
@@ -338,8 +338,8 @@ fn add_responders(
     if !RESPONDER_TYPES.contains(&kind.to_lowercase().as_str()) {
         render.note_invalid("responder type", kind);
         // A template that ranges over the alerts repeats the type.
-        let Some(held) = choice::first_held(kind, &RESPONDER_TYPES) else { return Ok(()) };
-        *kind = held.to_owned();
+        let Some(contained) = choice::first_contained(kind, &RESPONDER_TYPES) else { return Ok(()) };
+        *kind = contained.to_owned();
     }
 
     if kind.eq_ignore_ascii_case("teams") {

@@ -20,7 +20,7 @@ use crate::{
         },
     },
     integrations::{
-        BuildContext, BuildError, Faults, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Reason,
+        BuildContext, BuildError, Degradations, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Reason,
         Receipt, ReceiverData, ReceiverValue, Settings, Shared,
         common::{
             http_status,
@@ -341,7 +341,7 @@ struct Refusal {
     is_first_lost: bool,
     is_too_long: bool,
     /// Whether Slack cannot post to the channel that the message names.
-    is_of_channel: bool,
+    is_bad_channel: bool,
 }
 
 impl Slack {
@@ -387,7 +387,7 @@ impl Slack {
             reason: Reason::AllAlertsResolved,
             fingerprints: Vec::new(),
             known: Vec::new(),
-            faults: Faults::default(),
+            degradations: Degradations::default(),
             ..notification.clone()
         };
         ends.alerts.retain(|alert| alert.resolved_at(notification.now));
@@ -427,7 +427,7 @@ impl Slack {
         if self.config.post_updates_to_thread {
             match self.post_or_shorten(render, Target::Thread(first)).await {
                 Err(refusal) if self.config.update_message => {
-                    return Err(Refusal { error: refusal.error.not_of_text(), ..refusal });
+                    return Err(Refusal { error: refusal.error.not_caused_by_text(), ..refusal });
                 }
                 outcome => outcome?,
             };
@@ -460,12 +460,12 @@ impl Slack {
         };
         let channel = if is_webhook { render.optional(channel).unwrap_or_default() } else { channel? };
 
-        let room = Limit::Runes(runes_max);
-        let outcome = self.post_to(render, url.clone(), &channel, target, room).await;
+        let max_length = Limit::Runes(runes_max);
+        let outcome = self.post_to(render, url.clone(), &channel, target, max_length).await;
         let is_from_alerts = !channel.is_empty() && channel != self.config.channel;
-        if is_webhook && is_from_alerts && outcome.as_ref().is_err_and(|refusal| refusal.is_of_channel) {
+        if is_webhook && is_from_alerts && outcome.as_ref().is_err_and(|refusal| refusal.is_bad_channel) {
             render.note_invalid("channel", &channel);
-            return self.post_to(render, url, "", target, room).await;
+            return self.post_to(render, url, "", target, max_length).await;
         }
         outcome
     }
@@ -476,9 +476,9 @@ impl Slack {
         url: String,
         channel: &str,
         target: Target<'_>,
-        room: Limit,
+        max_length: Limit,
     ) -> Result<Reply, Refusal> {
-        let body = self.message(render, channel, target, room)?;
+        let body = self.message(render, channel, target, max_length)?;
         let request = Request { body_wanted: true, ..Request::post_json(url, body) };
         let response = self.sender.exchange(request).await?;
         self.check_response(&response).map_err(|refusal| refusal.in_channel(channel))
@@ -489,7 +489,7 @@ impl Slack {
         render: &Render<'_>,
         channel: &str,
         target: Target<'_>,
-        room: Limit,
+        max_length: Limit,
     ) -> Result<String, NotifyError> {
         let config = &self.config;
         json::try_body(1024, |out| {
@@ -507,17 +507,17 @@ impl Slack {
             if config.link_names {
                 root.boolean("link_names", true);
             }
-            root.text_unless_empty("text", &render.fitted("message_text", &config.message_text, room)?);
-            self.attachment(render, room, root.array("attachments").object())
+            root.text_unless_empty("text", &render.fitted("message_text", &config.message_text, max_length)?);
+            self.attachment(render, max_length, root.array("attachments").object())
         })
     }
 
-    fn attachment(&self, render: &Render<'_>, room: Limit, mut out: Object<'_>) -> Result<(), NotifyError> {
+    fn attachment(&self, render: &Render<'_>, max_length: Limit, mut out: Object<'_>) -> Result<(), NotifyError> {
         let config = &self.config;
         out.text_unless_empty("title", &render.runes("title", &config.title, TITLE_RUNES_MAX)?);
         out.text_unless_empty("title_link", &render.text("title_link", &config.title_link)?);
         out.text_unless_empty("pretext", &render.text("pretext", &config.pretext)?);
-        out.text("text", &render.fitted("text", &config.text, room)?);
+        out.text("text", &render.fitted("text", &config.text, max_length)?);
         out.text("fallback", &render.text("fallback", &config.fallback)?);
         out.text("callback_id", &render.text("callback_id", &config.callback_id)?);
 
@@ -620,7 +620,7 @@ impl Refusal {
     /// Classifies `error` by `answer`, which is Slack's error code or a response body that may contain one.
     fn of(error: NotifyError, answer: &str) -> Self {
         let names = |codes: &[&str]| codes.iter().any(|code| answer.contains(code));
-        Refusal { error, is_first_lost: false, is_too_long: names(&TOO_LONG), is_of_channel: names(&BAD_CHANNEL) }
+        Refusal { error, is_first_lost: false, is_too_long: names(&TOO_LONG), is_bad_channel: names(&BAD_CHANNEL) }
     }
 
     fn in_channel(mut self, channel: &str) -> Self {
@@ -631,7 +631,7 @@ impl Refusal {
 
 impl From<NotifyError> for Refusal {
     fn from(error: NotifyError) -> Self {
-        Refusal { error, is_first_lost: false, is_too_long: false, is_of_channel: false }
+        Refusal { error, is_first_lost: false, is_too_long: false, is_bad_channel: false }
     }
 }
 

@@ -213,8 +213,8 @@ impl Telegram {
             "MarkdownV2" => Syntax::TelegramMarkdownV2,
             _ => Syntax::Plain,
         };
-        let room = if syntax == Syntax::InlineHtml { HTML_LIMIT } else { Limit::Runes(TEXT_RUNES_MAX) };
-        render.fitted_as(syntax, "message", &self.config.message, room)
+        let max_length = if syntax == Syntax::InlineHtml { HTML_LIMIT } else { Limit::Runes(TEXT_RUNES_MAX) };
+        render.fitted_as(syntax, "message", &self.config.message, max_length)
     }
 
     async fn chat(&self) -> Result<i64, NotifyError> {

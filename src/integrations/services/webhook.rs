@@ -116,7 +116,7 @@ impl Webhook {
             url = url.or_else(|_| render.secret_text("URL", template));
 
             if self.config.payload != Doc::Null {
-                let _ = notification.faults.take_cut();
+                let _ = notification.degradations.take_cut();
                 notification.note_shortened();
             }
         }
@@ -143,9 +143,9 @@ impl Webhook {
 /// Returns the first firing alert if it is not among the first `kept` alerts, and whether the previous notification
 /// listed it as firing.
 fn cut_firing(notification: &Notification, kept: usize) -> Option<(&Alert, bool)> {
-    let (place, alert) =
+    let (index, alert) =
         notification.alerts.iter().enumerate().find(|(_, alert)| !alert.resolved_at(notification.now))?;
-    (place >= kept).then(|| (alert, notification.known.get(place) == Some(&true)))
+    (index >= kept).then(|| (alert, notification.known.get(index) == Some(&true)))
 }
 
 impl Notifier for Webhook {
@@ -216,9 +216,9 @@ mod tests {
             is_new_incident: false,
             was_deferred: false,
             cannot_wait: false,
-            handed_over: Default::default(),
+            body_sent: Default::default(),
             memory_budget: usize::MAX,
-            faults: Default::default(),
+            degradations: Default::default(),
         }
     }
 
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_cannot_be_sent_is_final_and_not_sent() {
+    async fn a_missing_url_or_failing_template_is_a_permanent_error_before_sending() {
         let missing = WebhookConfig { url_file: "/no/url".into(), ..config("") };
         let bad_payload =
             WebhookConfig { payload: Doc::Text("{{ fail }}".to_owned()), ..config("http://127.0.0.1:1/") };

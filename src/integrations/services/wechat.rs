@@ -45,7 +45,7 @@ use crate::{
 
 /// The maximum size of a message. The service refuses or truncates longer ones.
 const MESSAGE_BYTES_MAX: usize = 2048;
-const TOKEN_LIFE: Duration = Duration::from_hours(2);
+const TOKEN_LIFETIME: Duration = Duration::from_hours(2);
 /// Error codes for an invalid or expired token.
 const TOKEN_INVALID: i64 = 40014;
 const TOKEN_EXPIRED: i64 = 42001;
@@ -213,7 +213,7 @@ impl WeChat {
         }
 
         let text = self.fetch_token(&corporation, &secret).await?;
-        let good_until = now + TOKEN_LIFE;
+        let good_until = now + TOKEN_LIFETIME;
         *kept = Some(Token { corporation, secret, text: text.clone(), good_until });
         Ok((text, true))
     }
@@ -297,7 +297,7 @@ impl WeChat {
                 retry_after: http_status::retry_after(response, self.sender.now()),
                 counts_at_once: false,
                 may_be_content: false,
-                is_of_template: false,
+                is_template_error: false,
             });
         }
 

@@ -70,7 +70,7 @@ impl Permit {
             let _ = timeout_at(next_look, connecting.ready()).await;
             let now = self.clock.monotonic();
 
-            if content.notification.handed_over.is_set() {
+            if content.notification.body_sent.is_set() {
                 self.limit = self.limit.max(ATTEMPT_LIMIT_MAX);
                 self.peer.step(&target.key, Step::Extend(ATTEMPT_LIMIT_MAX));
             }

@@ -476,7 +476,7 @@ impl Deliveries {
     fn fail(&self, jobs: &mut Jobs, attempt: &Attempt, failure: &Failure) -> Option<Failing> {
         let Attempt { target, request, .. } = attempt;
         let posted_elsewhere = request.as_ref().is_some_and(|request| request.posted_elsewhere);
-        let has_new_firing = request.as_ref().and_then(|request| request.reason).is_some_and(Reason::is_page);
+        let has_new_firing = request.as_ref().and_then(|request| request.reason).is_some_and(Reason::has_new_firing);
 
         let key = &target.key;
         let integration_key = &target.integration.integration_key;

@@ -213,7 +213,7 @@ pub(crate) fn panicked() -> Outcome {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     };
     Outcome::Failed(Failure::new(error, None))
 }

@@ -72,8 +72,8 @@ impl AttemptRunner {
 
         // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not
         // wait for the disk, because a crash before the write causes a duplicate either way.
-        let degradations = content.notification.faults.text();
-        let cut = content.notification.faults.take_cut();
+        let degradations = content.notification.degradations.text();
+        let cut = content.notification.degradations.take_cut();
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         let (entry, _) = self.nflog.record(&attempt.target.key, &record);

@@ -116,7 +116,7 @@ pub fn turns_begin(
         return (until, send_deadline);
     }
 
-    let has_new_firing = due.reason.is_some_and(Reason::is_page);
+    let has_new_firing = due.reason.is_some_and(Reason::has_new_firing);
     let peer_has_failed = peer_attempts.failures > 0;
     let usual = if due.posted_elsewhere {
         // The nodes that got the post go first, because their configuration may give this receiver another destination.

@@ -7,7 +7,7 @@ use prometheus::{Histogram, IntCounter};
 use super::{FailureReason, Notifier};
 use crate::{
     base::metrics::Metrics,
-    integrations::{Degradation, Faults},
+    integrations::{Degradation, Degradations},
 };
 
 /// One integration of a receiver: its notifier, and the settings that the pipeline needs.
@@ -59,7 +59,7 @@ impl Counters {
     }
 
     /// Counts each way in which an accepted notification was degraded.
-    pub fn count_degradations(&self, degradations: &Faults) {
+    pub fn count_degradations(&self, degradations: &Degradations) {
         for (kind, counter) in &self.degraded {
             if degradations.has(*kind) {
                 counter.inc();

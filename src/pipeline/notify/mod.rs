@@ -33,8 +33,8 @@ pub mod peer;
 pub mod retry;
 
 pub use crate::integrations::{
-    FailureReason, Faults, HandedOver, Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason, Receipt,
-    ReceiverData, ReceiverValue,
+    BodySent, Degradations, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason,
+    Receipt, ReceiverData, ReceiverValue,
 };
 pub use integration::Integration;
 pub use peer::Peer;

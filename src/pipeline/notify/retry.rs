@@ -218,7 +218,7 @@ pub fn cut_off(limit: Duration) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -242,7 +242,7 @@ mod tests {
             retry_after: retry_after.map(Duration::from_secs),
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: false,
+            is_template_error: false,
         }
     }
 

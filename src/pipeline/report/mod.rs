@@ -119,7 +119,7 @@ impl Reporter {
         counters.latency.observe(took.as_secs_f64());
         match &response {
             Response::Accepted(_) => {
-                counters.count_degradations(&content.notification.faults);
+                counters.count_degradations(&content.notification.degradations);
                 if let Some(event) = event {
                     self.events.record(event);
                 }

@@ -15,7 +15,7 @@ use crate::{
     pipeline::{
         grouping::{group::GroupState, target::Target},
         notify::{
-            HandedOver, Notification, Reason, ReceiverData,
+            BodySent, Notification, Reason, ReceiverData,
             due::{AlertSnapshot, Dedup, DedupSettings, DedupStatus, NotifiedAs},
         },
         parts::DispatcherParts,
@@ -194,9 +194,9 @@ impl Composer {
             is_new_incident: false,
             was_deferred: false,
             cannot_wait: false,
-            handed_over: HandedOver::default(),
+            body_sent: BodySent::default(),
             memory_budget: self.alerts.memory_max(),
-            faults: Default::default(),
+            degradations: Default::default(),
         }
     }
 }
@@ -294,7 +294,7 @@ impl Content {
 
     /// Whether the message has a firing alert that is new to the receiver.
     pub fn has_new_firing(&self) -> bool {
-        self.reason.is_some_and(Reason::is_page)
+        self.reason.is_some_and(Reason::has_new_firing)
     }
 
     pub fn firing(&self) -> impl Iterator<Item = AlertHash> {

@@ -130,8 +130,8 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     };
 
     let mut at = [0, capacity, capacity];
-    for (place, bound) in at.iter_mut().zip(bounds) {
-        *place = bounded(bound, capacity)?;
+    for (slot, bound) in at.iter_mut().zip(bounds) {
+        *slot = bounded(bound, capacity)?;
     }
 
     let [from, to, max] = at;

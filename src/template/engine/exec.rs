@@ -523,8 +523,8 @@ impl<'t> Walker<'t> {
 
         // The pipeline has just declared them, so they are on top of the stack.
         let top = self.variables.len() - values.len().min(self.variables.len());
-        for ((_, place), value) in self.variables.iter_mut().skip(top).zip(values) {
-            *place = value;
+        for ((_, slot), value) in self.variables.iter_mut().skip(top).zip(values) {
+            *slot = value;
         }
         Ok(())
     }

@@ -96,8 +96,8 @@ impl<'t> Walker<'t> {
     pub fn set_variable(&mut self, name: &Arc<str>, value: Value) -> Walked<()> {
         let base = self.base;
         match self.variables.iter_mut().skip(base).rev().find(|(known, _)| known == name) {
-            Some((_, place)) => {
-                *place = value;
+            Some((_, slot)) => {
+                *slot = value;
                 Ok(())
             }
             None => self.error(format!("undefined variable: {name}")),

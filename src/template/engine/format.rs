@@ -2,7 +2,7 @@
 
 use super::{
     floats,
-    value::{ListKind, Value, own_text, sorted_pairs},
+    value::{ListKind, Value, sorted_pairs, stringer_text},
     verbs::{self, Spec},
 };
 use crate::alert::Labels;
@@ -326,7 +326,7 @@ fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     if out.overflowed {
         return;
     }
-    if !erroring && print_own_text(out, value, spec) {
+    if !erroring && print_stringer_text(out, value, spec) {
         return;
     }
 
@@ -352,7 +352,7 @@ fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
 }
 
 /// Prints `value` with its Go method `String` or `GoString`. Returns `false` if no such method applies.
-fn print_own_text(out: &mut Out, value: &Value, spec: &Spec) -> bool {
+fn print_stringer_text(out: &mut Out, value: &Value, spec: &Spec) -> bool {
     if spec.sharp_v {
         if let Value::Time(moment) = value {
             out.push_str(&moment.go_text());
@@ -364,7 +364,7 @@ fn print_own_text(out: &mut Out, value: &Value, spec: &Spec) -> bool {
     if !matches!(spec.verb, 'v' | 's' | 'x' | 'X' | 'q') {
         return false;
     }
-    match own_text(value) {
+    match stringer_text(value) {
         Some(text) => verbs::text(out, &text, spec),
         None => false,
     }
@@ -400,7 +400,7 @@ fn print_composite(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
         Value::Alert(alert) => print_struct(out, value, &alert.fields(), spec, erroring),
         Value::Data(data) => print_struct(out, value, &data.fields(), spec, erroring),
         // Go would print the internal fields of these.
-        other => out.push_str(&own_text(other).unwrap_or_default()),
+        other => out.push_str(&stringer_text(other).unwrap_or_default()),
     }
 }
 

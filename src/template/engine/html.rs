@@ -24,7 +24,7 @@ use super::{
     exec::{self, Event},
     format::print_value,
     limits, reach,
-    value::{IntType, Mark, Value, own_text},
+    value::{IntType, Mark, Value, stringer_text},
 };
 use crate::{
     base::{blocking, clock::Clock},
@@ -69,18 +69,18 @@ impl Plan {
             return plan.clone();
         }
 
-        let mut builder = Builder { set, program, trees: BTreeMap::new(), places: Vec::new() };
+        let mut builder = Builder { set, program, trees: BTreeMap::new(), positions: Vec::new() };
         if let Err(error) = builder.add(program.main()).and_then(|_| reach::check(set, program)) {
             return known.insert(Err(error)).clone();
         }
-        let Builder { trees, places, .. } = builder;
+        let Builder { trees, positions, .. } = builder;
 
         // The analysis recurses along template calls. `reach::check` bounds the depth, but a worker's stack is too
         // small.
         let analysis = thread::Builder::new().stack_size(stack_bytes);
         thread::scope(|scope| {
             let handle = analysis
-                .spawn_scoped(scope, || Self::analyse(trees, &places))
+                .spawn_scoped(scope, || Self::analyse(trees, &positions))
                 .map_err(|error| TemplateError::new(format!("html/template: cannot start the analysis: {error}")))?;
             let plan = handle.join().unwrap_or_else(|_| Err(TemplateError::new("html/template: the analysis failed")));
             known.insert(plan.map(Arc::new)).clone()
@@ -92,7 +92,10 @@ impl Plan {
     /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body again for the second iteration. By
     /// then a call of "ink" has become a call of "ink$htmltemplate_stateCSS", which it cannot find. So each such name
     /// gets a copy of the template, and the analysis is repeated.
-    fn analyse(mut trees: BTreeMap<String, mirror::ListNode>, places: &[Place]) -> Result<Self, TemplateError> {
+    fn analyse(
+        mut trees: BTreeMap<String, mirror::ListNode>,
+        positions: &[SourcePosition],
+    ) -> Result<Self, TemplateError> {
         let failed = |error: EngineError| TemplateError::new(error.to_string());
         let trees_max = trees.len() + limits::HTML_COPIES_MAX;
 
@@ -111,7 +114,7 @@ impl Plan {
 
             match missing_copy(&trees, &description) {
                 Some((name, tree)) if trees.len() < trees_max => trees.insert(name, tree),
-                _ => return Err(escape_error(name.as_deref().unwrap_or(""), line, &description, places)),
+                _ => return Err(escape_error(name.as_deref().unwrap_or(""), line, &description, positions)),
             };
         }
     }
@@ -156,10 +159,10 @@ fn missing_copy(trees: &BTreeMap<String, mirror::ListNode>, description: &str) -
     if trees.contains_key(&name) { None } else { Some((name, tree.clone())) }
 }
 
-fn escape_error(name: &str, line: usize, description: &str, places: &[Place]) -> TemplateError {
-    let place = line.checked_sub(1).and_then(|index| places.get(index));
-    let location = place.map_or(name, |place| &place.location);
-    let action = place.map_or("...", |place| &place.action);
+fn escape_error(name: &str, line: usize, description: &str, positions: &[SourcePosition]) -> TemplateError {
+    let position = line.checked_sub(1).and_then(|index| positions.get(index));
+    let location = position.map_or(name, |position| &position.location);
+    let action = position.map_or("...", |position| &position.action);
     let description = description.replace("{{...}}", &format!("{{{{{action}}}}}"));
 
     TemplateError::new(if location.is_empty() {
@@ -175,10 +178,10 @@ struct Builder<'a> {
     program: &'a Program,
     trees: BTreeMap<String, mirror::ListNode>,
     /// The source position of each mirrored node. A node's "line" is its index here, from 1.
-    places: Vec<Place>,
+    positions: Vec<SourcePosition>,
 }
 
-struct Place {
+struct SourcePosition {
     location: String,
     /// The pipeline, for error messages.
     action: String,
@@ -206,9 +209,9 @@ impl Builder<'_> {
         Ok(())
     }
 
-    fn place(&mut self, tree: &Tree, pos: usize, action: String) -> mirror::Pos {
-        self.places.push(Place { location: tree.location(pos), action });
-        mirror::Pos::new(pos, self.places.len())
+    fn position(&mut self, tree: &Tree, pos: usize, action: String) -> mirror::Pos {
+        self.positions.push(SourcePosition { location: tree.location(pos), action });
+        mirror::Pos::new(pos, self.positions.len())
     }
 
     fn list(&mut self, tree: &Tree, nodes: &[Node], ranges: usize) -> Result<mirror::ListNode, TemplateError> {
@@ -226,8 +229,8 @@ impl Builder<'_> {
         // around them. So the comment moves into a template of its own.
         for run in mirrored.chunk_by(|a, b| !leaves_range(a) && !leaves_range(b)) {
             if ranges > 0 && run.iter().any(opens_comment) {
-                let place = self.place(tree, 0, String::new());
-                nodes.push(self.called(place, run.to_vec()));
+                let position = self.position(tree, 0, String::new());
+                nodes.push(self.called(position, run.to_vec()));
             } else {
                 nodes.extend_from_slice(run);
             }
@@ -238,7 +241,7 @@ impl Builder<'_> {
     /// Moves `nodes` into a new template, and returns a call of it. `gotmpl` always analyses a called template as it
     /// was written, and not in rewritten form.
     fn called(&mut self, pos: mirror::Pos, nodes: Vec<mirror::Node>) -> mirror::Node {
-        let name = format!("\u{0}{}", self.places.len());
+        let name = format!("\u{0}{}", self.positions.len());
         self.trees.insert(name.clone(), mirror::ListNode { pos, nodes });
         call(pos, &name)
     }
@@ -250,7 +253,7 @@ impl Builder<'_> {
             }
             Node::Action(pipe) if !pipe.declared.is_empty() => return Ok(None),
             Node::Action(pipe) => {
-                let pos = self.place(tree, pipe.pos, pipe.to_string());
+                let pos = self.position(tree, pipe.pos, pipe.to_string());
                 let pipe = action_pipe(pos, pipe);
                 let has_escaper = pipe.commands.len() > 1;
                 let action = mirror::Node::Action(mirror::ActionNode { pos, pipe });
@@ -274,14 +277,14 @@ impl Builder<'_> {
                 }
                 mirror::Node::Range(self.branch(tree, branch, ranges + 1)?)
             }
-            Node::Template { pos, name, .. } => call(self.place(tree, *pos, String::new()), name),
-            Node::Break(pos) => mirror::Node::Break(self.place(tree, *pos, String::new())),
-            Node::Continue(pos) => mirror::Node::Continue(self.place(tree, *pos, String::new())),
+            Node::Template { pos, name, .. } => call(self.position(tree, *pos, String::new()), name),
+            Node::Break(pos) => mirror::Node::Break(self.position(tree, *pos, String::new())),
+            Node::Continue(pos) => mirror::Node::Continue(self.position(tree, *pos, String::new())),
         }))
     }
 
     fn branch(&mut self, tree: &Tree, branch: &Branch, ranges: usize) -> Result<mirror::BranchNode, TemplateError> {
-        let pos = self.place(tree, branch.pipe.pos, branch.pipe.to_string());
+        let pos = self.position(tree, branch.pipe.pos, branch.pipe.to_string());
         let otherwise = match &branch.otherwise {
             Some(nodes) => Some(self.list(tree, nodes, ranges)?),
             None => None,
@@ -390,7 +393,7 @@ impl Replay {
 /// Whether a value is written in a script as something other than its quoted text.
 fn is_composite(event: &Event) -> bool {
     match event {
-        Event::Print(list @ Value::List(_)) => own_text(list).is_none(),
+        Event::Print(list @ Value::List(_)) => stringer_text(list).is_none(),
         Event::Print(Value::Map(_) | Value::Pair(..) | Value::Data(_) | Value::Alert(_)) => true,
         Event::Print(Value::Time(_) | Value::Float(_) | Value::Complex(..)) => true,
         _ => false,

@@ -7,7 +7,7 @@ use chrono::{Datelike, Timelike};
 use super::{
     format::pair_values,
     params::Param,
-    value::{IntType, ListKind, Value, own_text, sorted_pairs},
+    value::{IntType, ListKind, Value, sorted_pairs, stringer_text},
 };
 use crate::template::{
     data::{AlertData, Rank},
@@ -83,7 +83,7 @@ fn method(value: &Value, name: &str) -> Option<Method> {
 }
 
 fn text_of(value: &Value, _: &[Value]) -> Result<Value, String> {
-    Ok(Value::text(own_text(value).unwrap_or_default()))
+    Ok(Value::text(stringer_text(value).unwrap_or_default()))
 }
 
 fn join(list: &Value, args: &[Value]) -> Result<Value, String> {

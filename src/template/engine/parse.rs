@@ -113,14 +113,14 @@ impl Parser<'_> {
             return self.error(format!("unexpected {} in {context}", describe(token)));
         }
 
-        let place = match self.action_line {
+        let location = match self.action_line {
             Some(line) if line != token.line => {
                 let short = if token.text.ends_with(" action") { " started at" } else { " in action started at" };
                 format!("{short} {}:{line}", self.name)
             }
             _ => String::new(),
         };
-        self.error(format!("{}{place}", token.text))
+        self.error(format!("{}{location}", token.text))
     }
 
     fn expect(&mut self, kind: Kind, context: &str) -> Parsed<Token> {

@@ -252,7 +252,7 @@ pub fn pairs_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String
 }
 
 /// Returns the result of the Go method `String` for `value`, or `None` if its type has no such method.
-pub fn own_text(value: &Value) -> Option<String> {
+pub fn stringer_text(value: &Value) -> Option<String> {
     match value {
         Value::Kv(labels) => Some(pairs_text(sorted_pairs(labels))),
         Value::List(list) if list.kind == ListKind::Pairs => {

@@ -144,7 +144,7 @@ fn results_are_escaped_in_html() {
 
 #[test]
 #[ignore = "long tier"]
-fn the_limits_of_templates_hold() {
+fn sprig_functions_fail_at_the_resource_limits() {
     let values = "{{ $long := printf `%200000s` `` }}{{ $wide := list $long }}\
                   {{ range 60 }}{{ $wide = list $wide $wide }}{{ end }}";
     for (source, limit) in [

@@ -40,7 +40,7 @@ async fn request(name: &str, answer: Answer) -> Seen {
     let vendor = Vendor::start(move |_| answer.clone()).await;
     let notification = partly_resolved();
     build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
-    assert_eq!(notification.faults.text(), None);
+    assert_eq!(notification.degradations.text(), None);
     vendor.last()
 }
 
@@ -141,7 +141,7 @@ fn check_config_and_migrate_name_the_functions_that_alertmanager_lacks() {
 async fn slack_message(notification: &Notification) -> Value {
     let vendor = Vendor::start(|_| Answer::status(200)).await;
     build(&example("slack-blocks", &vendor.address.to_string())).notify(notification).await.unwrap();
-    assert_eq!(notification.faults.text(), None);
+    assert_eq!(notification.degradations.text(), None);
 
     let message = vendor.last().json();
     let blocks = message["blocks"].as_array().unwrap_or_else(|| panic!("no blocks in {message}"));

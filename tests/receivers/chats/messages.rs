@@ -17,7 +17,7 @@ use crate::fixture::{firing, resolved, update};
 async fn sent(chat: Chat, more: &str, notification: &Notification) -> (Value, String) {
     let mock = Mock::start(chat).await;
     mock.notifier(more).notify(notification).await.unwrap_or_else(|error| panic!("{chat:?}, {more}: {error}"));
-    assert_eq!(notification.faults.text(), None);
+    assert_eq!(notification.degradations.text(), None);
     (mock.vendor.last().json(), mock.text())
 }
 

@@ -73,7 +73,7 @@ async fn each_recipe_has_the_labels_of_the_sample_alerts() {
 
         for notification in sample::ALL.iter().flat_map(notifications) {
             build(&integration).notify(&notification).await.unwrap();
-            assert_eq!(notification.faults.text(), None, "{name}");
+            assert_eq!(notification.degradations.text(), None, "{name}");
 
             // A chat's mock refuses what the chat would refuse. Slack's title is left out, since it has labels too.
             let seen = vendor.last();

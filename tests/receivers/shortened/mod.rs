@@ -72,7 +72,7 @@ async fn counts_and_mentions_before_and_after_the_list_are_those_of_all_alerts()
         }
         assert_eq!(text.matches("host0").count(), text.matches("answer !").count(), "{name} has whole lines");
     }
-    assert_eq!(notification.faults.text(), None);
+    assert_eq!(notification.degradations.text(), None);
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,7 +17,7 @@ fn joined(count: usize) -> Notification {
 fn check(name: &str, text: &str, notification: &Notification) -> Cut {
     assert!(text.contains("host0999"), "{name}: {text:.2000}");
 
-    let cut = notification.faults.take_cut();
+    let cut = notification.degradations.take_cut();
     for alert in &notification.alerts {
         let host = alert.labels.get("instance").unwrap();
         let is_cut = cut.alerts.contains(&alert.fingerprint());
@@ -46,7 +46,7 @@ async fn a_users_text_names_the_new_alert_and_counts_it() {
         let text = sent(name, &format!("{key}: '{{{{ len .Alerts.New }}}} new {LIST}'"), &notification).await;
 
         assert!(text.contains("1 new host0999"), "{name}: {text:.2000}");
-        assert_eq!(notification.faults.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
+        assert_eq!(notification.degradations.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
     }
 }
 
@@ -69,7 +69,7 @@ async fn a_text_that_fits_keeps_its_order() {
             let text = sent(name, &format!("{key}: '{LIST}'"), &notification).await;
 
             assert!(text.find("host0998").unwrap() < text.find("host0999").unwrap(), "{name}: {text}");
-            assert_eq!(notification.faults.take_cut(), Cut::default(), "{name}");
+            assert_eq!(notification.degradations.take_cut(), Cut::default(), "{name}");
         }
     }
 }
@@ -91,7 +91,7 @@ async fn it_is_not_known_what_a_message_lacks_if_another_field_may_name_its_aler
     for (name, settings) in [("discord", hosts), ("pagerduty", &too_large)] {
         let notification = joined(100);
         sent(name, settings, &notification).await;
-        assert_eq!(notification.faults.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
+        assert_eq!(notification.degradations.take_cut(), Cut { alerts: vec![], is_shortened: true }, "{name}");
     }
 }
 

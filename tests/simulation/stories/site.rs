@@ -106,7 +106,7 @@ impl Notifier for Receivers {
                 retry_after: None,
                 counts_at_once: false,
                 may_be_content: false,
-                is_of_template: false,
+                is_template_error: false,
             }),
             None => {
                 self.sent.lock().push(Sent::of(n));

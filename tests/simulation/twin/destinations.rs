@@ -135,7 +135,7 @@ fn error(reason: FailureReason, progress: Progress) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 

@@ -21,50 +21,56 @@ impl Render<'_> {
     ///
     /// # Errors
     /// Fails like [`Render::text`].
-    pub fn fitted(&self, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
+    pub fn fitted(&self, field: &str, source: &str, max_length: Limit) -> Result<String, NotifyError> {
         let syntax = if self.rules.escapes_markup { Syntax::Markdown } else { Syntax::Plain };
-        self.fitted_as(syntax, field, source, room)
+        self.fitted_as(syntax, field, source, max_length)
     }
 
     /// Like [`Render::fitted`], for a text in the given `syntax`. With [`Syntax::InlineHtml`], values are HTML-escaped.
     ///
     /// # Errors
     /// Fails like [`Render::text`].
-    pub fn fitted_as(&self, syntax: Syntax, field: &str, source: &str, room: Limit) -> Result<String, NotifyError> {
+    pub fn fitted_as(
+        &self,
+        syntax: Syntax,
+        field: &str,
+        source: &str,
+        max_length: Limit,
+    ) -> Result<String, NotifyError> {
         let is_html = syntax == Syntax::InlineHtml;
         let all = self.listing(field, source, is_html)?;
-        if all.is_whole && room.holds(&all.text) {
+        if all.is_whole && max_length.allows(&all.text) {
             return Ok(all.text);
         }
-        if self.needs_new_first(source, is_html, &all.text, room) {
-            return self.with_new_first(|render| render.fitted_as(syntax, field, source, room));
+        if self.needs_new_first(source, is_html, &all.text, max_length) {
+            return self.with_new_first(|render| render.fitted_as(syntax, field, source, max_length));
         }
         if self.replaces_texts() {
             self.notification.note_shortened();
-            return Ok(room.cut(&all.text));
+            return Ok(max_length.cut(&all.text));
         }
 
         let shortener = Shortener {
             notification: self.notification,
             data: self.data_for(source, is_html),
             render: &|data, bytes| self.execute(source, is_html, data, bytes).ok(),
-            fits: &|text| room.holds(text),
-            bytes_max: room.bytes_max(),
+            fits: &|text| max_length.allows(text),
+            bytes_max: max_length.bytes_max(),
             syntax,
             alerts_url: &self.alerts_url(),
         };
         let is_default = self.templates.is_default(source);
         if is_default && let Some((text, listed)) = shortener.first_alerts(&all.text) {
-            self.note_fewer(field, room, listed);
+            self.note_fewer(field, max_length, listed);
             return Ok(text);
         }
 
-        tracing::warn!(integration = self.integration, field, limit = room.limit(), "Truncated {field}");
+        tracing::warn!(integration = self.integration, field, limit = max_length.limit(), "Truncated {field}");
         self.notification.note_shortened();
 
         let is_one_alert = self.notification.alerts.len() == 1;
         if is_one_alert && is_html {
-            return Ok(room.cut(&all.text));
+            return Ok(max_length.cut(&all.text));
         }
 
         let shortened = if is_one_alert && !is_document(&all.text) {
@@ -74,7 +80,7 @@ impl Render<'_> {
         } else {
             shortener.shorten_in_order(&all)
         };
-        Ok(shortened.unwrap_or_else(|| room.cut(&all.text)))
+        Ok(shortened.unwrap_or_else(|| max_length.cut(&all.text)))
     }
 
     /// Renders a field that lists the alerts. If a substitute text replaces it, records which alerts that text omits.
@@ -82,13 +88,13 @@ impl Render<'_> {
     /// # Errors
     /// Fails like [`Render::text`].
     pub fn listing(&self, field: &str, source: &str, is_html: bool) -> Result<Rendered, NotifyError> {
-        if self.plainer(field, source).is_none()
+        if self.substitute_for_form(field, source).is_none()
             && let Ok(all) = self.execute(source, is_html, self.data_for(source, is_html), FIELD_BYTES_MAX)
         {
             return Ok(all);
         }
 
-        self.fallback(field).note_cut(self.notification);
+        self.substitute(field).note_cut(self.notification);
         self.rendered(field, source, is_html, FIELD_BYTES_MAX)
     }
 
@@ -97,7 +103,7 @@ impl Render<'_> {
     /// A template that picks one alert, as by `index .Alerts 0`, keeps the original order, because its text would
     /// otherwise not match its title. Such a template is recognised by giving the same text without the other alerts,
     /// or by fitting `max_length` after the reordering.
-    fn needs_new_first(&self, source: &str, is_html: bool, text: &str, room: Limit) -> bool {
+    fn needs_new_first(&self, source: &str, is_html: bool, text: &str, max_length: Limit) -> bool {
         if self.notification.has_new_first() {
             return false;
         }
@@ -112,8 +118,8 @@ impl Render<'_> {
         }
 
         !self.with_new_first(|render| {
-            let rendered = render.execute(source, is_html, render.data_for(source, is_html), room.bytes_max());
-            rendered.is_ok_and(|all| all.is_whole && room.holds(&all.text))
+            let rendered = render.execute(source, is_html, render.data_for(source, is_html), max_length.bytes_max());
+            rendered.is_ok_and(|all| all.is_whole && max_length.allows(&all.text))
         })
     }
 
@@ -127,11 +133,11 @@ impl Render<'_> {
         })
     }
 
-    fn note_fewer(&self, field: &str, room: Limit, listed: usize) {
+    fn note_fewer(&self, field: &str, max_length: Limit, listed: usize) {
         self.notification.note_listed(listed);
 
         let alerts = self.notification.alerts.len();
-        let limit = room.limit();
+        let limit = max_length.limit();
         tracing::warn!(
             integration = self.integration,
             field,
@@ -155,7 +161,7 @@ impl Render<'_> {
         let text = self.text(field, source)?;
 
         // The built-in titles list no alerts.
-        let may_lose_alerts = !Limit::Runes(limit).holds(&text) && !self.templates.is_default(source);
+        let may_lose_alerts = !Limit::Runes(limit).allows(&text) && !self.templates.is_default(source);
         if may_lose_alerts {
             if self.needs_new_first(source, false, &text, Limit::Runes(limit)) {
                 return self.with_new_first(|render| render.runes(field, source, limit));

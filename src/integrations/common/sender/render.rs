@@ -8,7 +8,7 @@ use crate::{
     go::yaml::{Payload, emit::Doc},
     integrations::{
         Degradation, Form, Notification, NotifyError,
-        common::{choice, fallback::Fallback, http_status, markup, payload, text::truncate_runes},
+        common::{choice, fallback::SubstituteText, http_status, markup, payload, text::truncate_runes},
     },
     template::{Data, Rendered, TemplateError, html_escaped},
 };
@@ -33,12 +33,12 @@ impl Render<'_> {
         is_html: bool,
         bytes: usize,
     ) -> Result<Rendered, NotifyError> {
-        let text = match self.plainer(field, source) {
+        let text = match self.substitute_for_form(field, source) {
             Some(text) => text,
             None if !is_html && !source.contains("{{") => source.to_owned(),
             None => match self.execute(source, is_html, self.data_for(source, is_html), bytes) {
                 Ok(rendered) => return Ok(rendered),
-                Err(error) => self.instead(field, &error)?,
+                Err(error) => self.substitute_for_error(field, &error)?,
             },
         };
 
@@ -58,8 +58,8 @@ impl Render<'_> {
             self.templates.text_within(source, data, bytes)?
         };
 
-        if source.contains(".Alerts") || self.templates.has_own_list(source) {
-            self.notification.faults.note_own_list();
+        if source.contains(".Alerts") || self.templates.has_custom_list(source) {
+            self.notification.degradations.note_custom_list();
         }
         Ok(rendered)
     }
@@ -76,7 +76,7 @@ impl Render<'_> {
         values: &[&'static str],
     ) -> Result<Option<&'static str>, NotifyError> {
         let text = self.text(field, source)?;
-        let value = choice::first_held(&text, values);
+        let value = choice::first_contained(&text, values);
         if !text.trim().eq_ignore_ascii_case(value.unwrap_or_default()) {
             self.note_invalid(field, &text);
         }
@@ -91,7 +91,7 @@ impl Render<'_> {
         }
 
         let (value, _) = truncate_runes(value, VALUE_RUNES_MAX);
-        self.note_fault(format!("{} does not take {value:?} as {field}", self.integration));
+        self.note_degradation(format!("{} does not take {value:?} as {field}", self.integration));
     }
 
     /// Turns the template error of a required `field` into a degradation, and returns `None` for it. Use it where this
@@ -100,18 +100,18 @@ impl Render<'_> {
         match field {
             Ok(value) => Some(value),
             Err(error) => {
-                self.note_fault(error.message);
+                self.note_degradation(error.message);
                 None
             }
         }
     }
 
-    fn note_fault(&self, fault: String) {
-        if self.notification.faults.note(Degradation::Template, fault.clone()) {
+    fn note_degradation(&self, degradation: String) {
+        if self.notification.degradations.note(Degradation::Template, degradation.clone()) {
             tracing::warn!(
                 receiver = self.receiver(),
                 integration = self.integration,
-                err = fault,
+                err = degradation,
                 "Left out or replaced a field"
             );
         }
@@ -122,8 +122,8 @@ impl Render<'_> {
     pub fn note_failed_update(&self, error: NotifyError) {
         let integration = self.integration;
         let error = self.hide(error);
-        let fault = format!("{integration} did not take an update: {error}");
-        if self.notification.faults.note(Degradation::Update, fault) {
+        let degradation = format!("{integration} did not take an update: {error}");
+        if self.notification.degradations.note(Degradation::Update, degradation) {
             tracing::warn!(receiver = self.receiver(), integration, err = %error, "Delivered without an update");
         }
     }
@@ -205,14 +205,14 @@ impl Render<'_> {
     }
 
     /// Returns the substitute for `field`, whose template has failed with `error`. Fails if the field is required.
-    fn instead(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
+    fn substitute_for_error(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
         if self.rules.required.contains(&field) {
             return Err(self.failed(field, error.message()));
         }
 
-        let fallback = self.fallback(field);
-        fallback.note(self.notification, self.integration, field, error);
-        Ok(fallback.text(&self.for_fallback(), field, error))
+        let substitute = self.substitute(field);
+        substitute.note(self.notification, self.integration, field, error);
+        Ok(substitute.text(&self.notification_for_substitute(), field, error))
     }
 
     /// Whether the notification's [`Form`] replaces the configured texts with substitutes.
@@ -226,20 +226,20 @@ impl Render<'_> {
     }
 
     /// Returns the substitute for `field` in the notification's [`Form`], or `None` if `source` is to be rendered.
-    pub(super) fn plainer(&self, field: &str, source: &str) -> Option<String> {
+    pub(super) fn substitute_for_form(&self, field: &str, source: &str) -> Option<String> {
         let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
         if !is_replaced {
             return None;
         }
 
-        self.fallback(field).in_form(&self.for_fallback())
+        self.substitute(field).in_form(&self.notification_for_substitute())
     }
 
-    pub(super) fn fallback(&self, field: &str) -> Fallback {
-        if self.rules.subject == Some(field) { Fallback::Subject } else { Fallback::of(field) }
+    pub(super) fn substitute(&self, field: &str) -> SubstituteText {
+        if self.rules.subject == Some(field) { SubstituteText::Subject } else { SubstituteText::of(field) }
     }
 
-    fn for_fallback(&self) -> Cow<'_, Notification> {
+    fn notification_for_substitute(&self) -> Cow<'_, Notification> {
         if self.rules.escapes_markup
             && let Some(escaped) = markup::escaped(self.notification)
         {
@@ -250,6 +250,6 @@ impl Render<'_> {
 
     pub(super) fn failed(&self, field: &str, reason: &str) -> NotifyError {
         let message = format!("failed to template {} {field}: {reason}", self.integration);
-        NotifyError { is_of_template: true, ..http_status::unsendable(message) }
+        NotifyError { is_template_error: true, ..http_status::unsendable(message) }
     }
 }

@@ -199,7 +199,7 @@ fn without_secret(error: &TemplateError, template: &str) -> String {
         "exceeded maximum template depth",
     ];
 
-    let Some((place, rest)) = error.message().split_once(": executing ") else {
+    let Some((location, rest)) = error.message().split_once(": executing ") else {
         return check_builtin_syntax(template).map_or_else(|error| error.to_string(), |()| HIDDEN.to_owned());
     };
 
@@ -210,6 +210,6 @@ fn without_secret(error: &TemplateError, template: &str) -> String {
     });
     let plain = PLAIN.into_iter().find(|words| rest.contains(words));
 
-    let parts: Vec<&str> = [Some(place), named.as_deref(), plain].into_iter().flatten().collect();
+    let parts: Vec<&str> = [Some(location), named.as_deref(), plain].into_iter().flatten().collect();
     parts.join(": ")
 }

@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_note_goes_where_a_reader_sees_it() {
+    fn the_note_is_appended_to_the_first_text_or_becomes_a_member() {
         assert_eq!(with_note(r#"{"type": "text", "text": "a"}"#, "n"), r#"{"type": "text", "text": "a — n "}"#);
         assert_eq!(with_note(r#"[{"a": 1}]"#, "n"), r#"[{"truncated":"n","a": 1}]"#);
     }
@@ -191,7 +191,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_document_stays_one(value in values(), other in values(), bytes in 0..80usize) {
+        fn a_pruned_document_is_still_valid_json(value in values(), other in values(), bytes in 0..80usize) {
             let text = format!("[{value:#}]");
             for reversed in [&text, &format!("[{other}]")] {
                 let shortened = with_note(&pruned(&text, reversed, bytes), "the \"note\"");

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_alert_is_no_ending() {
+    fn lines_about_the_last_alert_are_not_part_of_the_ending() {
         assert_eq!(ending("a\nis down\nb\nis down\n", "b\nis down\na\nis down\n"), "");
         assert_eq!(ending("<ul>\na\nb\n</ul>", "<ul>\nb\na\n</ul>"), "");
     }
@@ -167,7 +167,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn any_ending_is_short(text in "([ab磁 \n<>]|<br>){0,40}", other in "[ab磁 \n]{0,9}") {
+        fn an_ending_never_exceeds_its_length_limit(text in "([ab磁 \n<>]|<br>){0,40}", other in "[ab磁 \n]{0,9}") {
             for reversed in [&text, &other] {
                 prop_assert!(ending(&text, reversed).len() < 20);
             }

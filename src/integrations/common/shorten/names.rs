@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The labels that give an alert's urgency and do not identify it. Headings and mentions often depend on them.
-const RANKS: [&str; 2] = ["priority", "severity"];
+const SEVERITY_LABELS: [&str; 2] = ["priority", "severity"];
 /// The maximum number of firing alerts that are searched for in a text.
 const SOUGHT_ALERTS_MAX: usize = 50;
 /// The maximum number of bytes of a text that are searched for firing alerts.
@@ -136,7 +136,7 @@ fn differing<'a>(sets: impl ExactSizeIterator<Item = &'a Labels>) -> Vec<Field<'
     for (name, values) in by_name {
         let is_sometimes_absent = values.len() < count;
         let variety = BTreeSet::from_iter(values).len() + usize::from(is_sometimes_absent);
-        if variety > 1 && !RANKS.contains(&name) {
+        if variety > 1 && !SEVERITY_LABELS.contains(&name) {
             fields.push(Field { name, variety });
         }
     }

@@ -76,13 +76,13 @@ impl Syntax {
     /// Returns the whole lines of `text` that fit in `bytes`, with open markup closed. A line is cut only if more than
     /// half of `bytes` would otherwise stay unused.
     pub(super) fn lines_within(self, text: &str, bytes: usize) -> String {
-        let room = &text[..text.floor_char_boundary(bytes)];
-        let line_end = if room.len() == text.len() { room.len() } else { last_line_start(room) };
-        if line_end >= room.len() / 2 {
-            return Reader::up_to(self, text, room[..line_end].trim_end().len()).closed("");
+        let prefix = &text[..text.floor_char_boundary(bytes)];
+        let line_end = if prefix.len() == text.len() { prefix.len() } else { last_line_start(prefix) };
+        if line_end >= prefix.len() / 2 {
+            return Reader::up_to(self, text, prefix[..line_end].trim_end().len()).closed("");
         }
 
-        let word_end = room.rfind(' ').filter(|end| *end >= room.len() / 2);
+        let word_end = prefix.rfind(' ').filter(|end| *end >= prefix.len() / 2);
         self.before(text, word_end.unwrap_or(bytes))
     }
 
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_lines_are_kept_unless_one_takes_most_of_the_room() {
+    fn a_line_is_cut_only_if_most_of_the_budget_would_stay_unused() {
         assert_eq!(Plain.lines_within("db-1 is down\ndb-2 is down\n", 20), "db-1 is down");
         assert_eq!(Plain.lines_within("Down:\ndb-10 db-11 db-12 db-13", 22), "Down:\ndb-10 db-11…");
     }
@@ -395,7 +395,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn any_text_can_be_cut_anywhere(
+        fn a_cut_at_any_offset_keeps_a_prefix_within_the_limit(
             text in r"([a磁 \n<>&;/*_`\\\[\](){}]|<b>|</b>|<!--|```|\{code\}|http://){0,30}",
             bytes in 0..80usize,
         ) {

@@ -432,7 +432,7 @@ mod tests {
         }
 
         #[test]
-        fn what_is_written_is_read_back_the_same(local in "[ -~äß]{1,12}", domain in "[a-z]{1,5}(\\.[a-z]{1,5}){0,2}") {
+        fn a_formatted_address_parses_back_to_the_same_address(local in "[ -~äß]{1,12}", domain in "[a-z]{1,5}(\\.[a-z]{1,5}){0,2}") {
             let address = Address { local, domain };
             prop_assert_eq!(parse_list(address.for_smtp(true).as_ref()), Ok(vec![address]));
         }

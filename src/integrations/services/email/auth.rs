@@ -145,14 +145,14 @@ impl Mechanism {
         }
 
         let is_part = |word: &str| word.len() >= REPEATED_MIN && said.iter().any(|said| said.contains(word));
-        let is_foreign = |c: char| !(c.is_ascii_alphanumeric() || "+/=".contains(c));
+        let is_separator = |c: char| !(c.is_ascii_alphanumeric() || "+/=".contains(c));
         let shown = |part: &str| {
-            let word = part.trim_end_matches(is_foreign);
+            let word = part.trim_end_matches(is_separator);
             if is_part(word) { format!("{MASK}{}", &part[word.len()..]) } else { part.to_owned() }
         };
 
         let text = text.replace(self.secret(), MASK);
-        text.split_inclusive(is_foreign).map(shown).collect()
+        text.split_inclusive(is_separator).map(shown).collect()
     }
 
     /// Returns the response to the server's `challenge`, without a line break. Both are in base64.
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_missing_file_is_named() {
+    async fn the_error_for_a_missing_password_file_names_the_file() {
         let config = EmailConfig { auth_password_file: "/no/such".into(), ..settings() };
         assert!(
             Mechanism::choose(&offered("PLAIN"), &config, None).await.unwrap_err().to_string().contains("/no/such")

@@ -100,7 +100,7 @@ fn mailbox_end(list: &str) -> usize {
 }
 
 fn encoded_words(text: &str) -> String {
-    let room = WORD_MAX - WORD_OPEN.len() - WORD_CLOSE.len();
+    let budget = WORD_MAX - WORD_OPEN.len() - WORD_CLOSE.len();
     let mut out = String::with_capacity(text.len() * 3 / 2 + WORD_MAX);
     out.push_str(WORD_OPEN);
 
@@ -110,7 +110,7 @@ fn encoded_words(text: &str) -> String {
         let width = if plain { 1 } else { 3 * c.len_utf8() };
 
         // A character is never split over two words.
-        if used + width > room {
+        if used + width > budget {
             out.push_str(WORD_CLOSE);
             out.push(' ');
             out.push_str(WORD_OPEN);
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_space_to_fold_at_is_folded_too() {
+    fn a_long_header_without_a_space_to_fold_at_is_still_folded() {
         for text in ["w".repeat(1500) + " rest", format!("a{}b", " ".repeat(1500)), "w".repeat(990)] {
             let mut out = String::new();
             push_text_header(&mut out, "Subject", &text);
@@ -332,7 +332,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_header_value_is_one_line_and_comes_back(text in "(?s).{0,300}") {
+        fn any_header_value_is_encoded_as_one_line_and_decodes_unchanged(text in "(?s).{0,300}") {
             let value = header_value(&text);
             prop_assert!(value.bytes().all(|b| matches!(b, b' '..=b'~' | b'\t')));
             if let Cow::Owned(words) = &value {
@@ -360,7 +360,7 @@ mod tests {
         }
 
         #[test]
-        fn any_body_is_short_ascii_lines_and_comes_back(body in "(?s)(.|[ =\n\r\t]){0,300}") {
+        fn any_body_is_encoded_as_short_ascii_lines_and_decodes_unchanged(body in "(?s)(.|[ =\n\r\t]){0,300}") {
             let text = quoted(&body);
             prop_assert!(text.split("\r\n").all(|line| line.len() <= BODY_LINE_MAX && !line.ends_with([' ', '\t'])));
             prop_assert!(text.bytes().all(|b| matches!(b, b' '..=b'~' | b'\t' | b'\r' | b'\n')));

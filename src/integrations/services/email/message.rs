@@ -16,9 +16,9 @@ use super::{
 use crate::{
     base::{clock::Time, random::Random, time_zones},
     integrations::{
-        Degradation, Faults, Form, Notification,
+        Degradation, Degradations, Form, Notification,
         common::{
-            fallback::Fallback,
+            fallback::SubstituteText,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
             shorten::{Shortener, Syntax},
         },
@@ -38,7 +38,7 @@ pub(super) struct Message {
     /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
     /// The degradations of the mail's notification, to which rejected recipients are added.
-    pub faults: Faults,
+    pub degradations: Degradations,
 }
 
 /// The reason why a mail cannot be composed. A retry would not help.
@@ -86,7 +86,7 @@ pub(super) fn compose(
 
     let is_whole = parts.iter().all(|part| part.body.is_whole);
     let receiver = Arc::clone(&inputs.notification.receiver);
-    Ok(Message { from, to, text, is_whole, receiver, faults: inputs.notification.faults.clone() })
+    Ok(Message { from, to, text, is_whole, receiver, degradations: inputs.notification.degradations.clone() })
 }
 
 struct Writer<'a> {
@@ -116,21 +116,21 @@ impl Writer<'_> {
 
     /// Renders `template`. Returns the `substitute` if the template fails, or if the notification's form replaces the
     /// field.
-    fn text_or(&self, fallback: Fallback, field: &str, template: &str) -> Rendered {
+    fn text_or_substitute(&self, substitute: SubstituteText, field: &str, template: &str) -> Rendered {
         // Mail rules and ticket systems read the subject, so only the plainest form replaces it.
-        let is_kept = fallback == Fallback::Subject && self.inputs.notification.form == Form::Plain;
-        if !is_kept && let Some(plain) = fallback.in_form(self.inputs.notification) {
+        let is_kept = substitute == SubstituteText::Subject && self.inputs.notification.form == Form::Plain;
+        if !is_kept && let Some(plain) = substitute.in_form(self.inputs.notification) {
             return Rendered::whole(plain);
         }
 
         let text = self.inputs.templates.text_within(template, &self.data, self.part_bytes);
-        text.unwrap_or_else(|error| Rendered::whole(self.instead(fallback, field, &error)))
+        text.unwrap_or_else(|error| Rendered::whole(self.substitute_for_error(substitute, field, &error)))
     }
 
-    fn instead(&self, fallback: Fallback, field: &str, error: &TemplateError) -> String {
+    fn substitute_for_error(&self, substitute: SubstituteText, field: &str, error: &TemplateError) -> String {
         let notification = self.inputs.notification;
-        fallback.note(notification, "email", field, error);
-        fallback.text(notification, field, error)
+        substitute.note(notification, "email", field, error);
+        substitute.text(notification, field, error)
     }
 
     fn addresses(&self, what: &'static str, template: &str) -> Result<Vec<Address>, MessageError> {
@@ -148,8 +148,8 @@ impl Writer<'_> {
                 continue;
             }
 
-            let fallback = if name == "Subject" { Fallback::Subject } else { Fallback::Nothing };
-            let value = self.text_or(fallback, &format!("{name:?} header"), template).text;
+            let substitute = if name == "Subject" { SubstituteText::Subject } else { SubstituteText::Nothing };
+            let value = self.text_or_substitute(substitute, &format!("{name:?} header"), template).text;
             push_text_header(out, name, &one_line(&value));
         }
 
@@ -170,7 +170,7 @@ impl Writer<'_> {
         let value = match self.inputs.templates.text(template, &self.data) {
             Ok(value) => value,
             Err(error) => {
-                Fallback::Nothing.note(self.inputs.notification, "email", &format!("{name:?} header"), &error);
+                SubstituteText::Nothing.note(self.inputs.notification, "email", &format!("{name:?} header"), &error);
                 match name {
                     "From" => self.text("'from'", &self.config.from)?,
                     _ => return Ok(()),
@@ -218,7 +218,7 @@ impl Writer<'_> {
         }
 
         if is_plain {
-            Fallback::Alerts.note_cut(self.inputs.notification);
+            SubstituteText::Alerts.note_cut(self.inputs.notification);
         } else if !self.config.html.is_empty() {
             parts.push(self.part(true));
         }
@@ -227,25 +227,25 @@ impl Writer<'_> {
 
     fn part(&self, is_html: bool) -> Part {
         if !is_html {
-            return Part { is_html, body: self.text_or(Fallback::Alerts, "text", &self.config.text) };
+            return Part { is_html, body: self.text_or_substitute(SubstituteText::Alerts, "text", &self.config.text) };
         }
 
         let html = self.inputs.templates.html_within(&self.config.html, &self.data, self.part_bytes);
         let body = html.unwrap_or_else(|error| {
-            let fallback = self.instead(Fallback::Alerts, "html", &error);
-            Rendered::whole(html_escaped(&fallback).replace('\n', "<br>\n"))
+            let substitute = self.substitute_for_error(SubstituteText::Alerts, "html", &error);
+            Rendered::whole(html_escaped(&substitute).replace('\n', "<br>\n"))
         });
         Part { is_html, body }
     }
 
     /// Shortens `parts` to a total of `budget` encoded bytes. Each part gets half, plus whatever the other does not
     /// need.
-    fn fit(&self, parts: &mut [Part], room: usize) {
+    fn fit(&self, parts: &mut [Part], budget: usize) {
         let sizes: Vec<usize> = parts.iter().map(|part| quoted_printable_length(&part.body.text)).collect();
         let total: usize = sizes.iter().sum();
 
         for (part, size) in parts.iter_mut().zip(sizes) {
-            let share = room - (total - size).min(room / 2);
+            let share = budget - (total - size).min(budget / 2);
             if part.body.is_whole && size <= share {
                 continue;
             }
@@ -254,12 +254,12 @@ impl Writer<'_> {
 
             let notification = self.inputs.notification;
             notification.note_shortened();
-            let fault = "the mail was too large, and names fewer alerts".to_owned();
-            if notification.faults.note(Degradation::Shortened, fault) {
+            let degradation = "the mail was too large, and names fewer alerts".to_owned();
+            if notification.degradations.note(Degradation::Shortened, degradation) {
                 tracing::warn!(
                     receiver = &*notification.receiver,
                     integration = "email",
-                    limit = room,
+                    limit = budget,
                     alerts = notification.alerts.len(),
                     "the mail was too large for the server or for the memory: it names fewer alerts"
                 );
@@ -269,13 +269,13 @@ impl Writer<'_> {
 
     /// Returns the text of `part` shortened to `budget`, or `None` if that is impossible. `size` is its current size.
     /// Both are numbers of quoted-printable bytes.
-    fn shortened(&self, part: &Part, size: usize, room: usize) -> Option<String> {
+    fn shortened(&self, part: &Part, size: usize, budget: usize) -> Option<String> {
         let Inputs { templates, notification, .. } = *self.inputs;
         if !notification.has_new_first() {
             let inputs = Inputs { notification: &notification.with_new_first(), ..*self.inputs };
             let writer = Writer { inputs: &inputs, data: self.data.with_new_first(), ..*self };
             let part = writer.part(part.is_html);
-            return writer.shortened(&part, quoted_printable_length(&part.body.text), room);
+            return writer.shortened(&part, quoted_printable_length(&part.body.text), budget);
         }
 
         let source = if part.is_html { &self.config.html } else { &self.config.text };
@@ -291,14 +291,14 @@ impl Writer<'_> {
             notification,
             data: &self.data,
             render: &render,
-            fits: &|text| quoted_printable_length(text) <= room,
-            bytes_max: room.saturating_mul(part.body.text.len()) / size.max(1),
+            fits: &|text| quoted_printable_length(text) <= budget,
+            bytes_max: budget.saturating_mul(part.body.text.len()) / size.max(1),
             syntax: if part.is_html { Syntax::Html } else { Syntax::Plain },
             alerts_url: &self.alerts_url(),
         };
 
-        let is_own = notification.form == Form::Configured && !templates.is_default(source);
-        let mut text = if is_own { shortener.shorten(&part.body)? } else { shortener.beginning(&part.body.text)? };
+        let is_custom = notification.form == Form::Configured && !templates.is_default(source);
+        let mut text = if is_custom { shortener.shorten(&part.body)? } else { shortener.beginning(&part.body.text)? };
         if part.is_html {
             end_document(&mut text, &part.body.text);
         }

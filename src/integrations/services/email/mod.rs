@@ -300,7 +300,7 @@ impl Email {
 
         if let Some(dry_run) = &self.dry_run {
             dry_run.note();
-            return Err(self.script(&message));
+            return Err(self.dry_run_report(&message));
         }
 
         self.deliver_or_shorten(message, notification).await?;
@@ -346,7 +346,7 @@ impl Email {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: matches!(error, message::MessageError::Template { .. }),
+            is_template_error: matches!(error, message::MessageError::Template { .. }),
         })
     }
 
@@ -376,7 +376,7 @@ impl Email {
 
     /// Returns the result of a dry run: an error whose message has the envelope and the mail. The HTTP client reports
     /// its requests in the same way.
-    fn script(&self, message: &message::Message) -> NotifyError {
+    fn dry_run_report(&self, message: &message::Message) -> NotifyError {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
         let server = format!("{}:{}", self.config.smarthost.host, self.config.smarthost.port);
@@ -394,7 +394,7 @@ impl Email {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: false,
+            is_template_error: false,
         }
     }
 }

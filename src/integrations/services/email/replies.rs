@@ -27,7 +27,7 @@ impl Replies {
     ///
     /// # Errors
     /// A line is longer than [`LINE_BYTES_MAX`].
-    pub(super) fn take(&mut self, received: &[u8]) -> io::Result<()> {
+    pub(super) fn push_received(&mut self, received: &[u8]) -> io::Result<()> {
         for byte in received {
             match byte {
                 b'\n' => {
@@ -62,7 +62,7 @@ impl Replies {
     }
 
     /// Removes and returns up to `most` bytes of the normalised lines.
-    pub(super) fn give(&mut self, most: usize) -> impl Iterator<Item = u8> {
+    pub(super) fn drain(&mut self, most: usize) -> impl Iterator<Item = u8> {
         self.ready.drain(..most.min(self.ready.len()))
     }
 
@@ -110,9 +110,9 @@ mod tests {
     fn given(received: &[&str]) -> String {
         let mut replies = Replies::default();
         for part in received {
-            replies.take(part.as_bytes()).unwrap();
+            replies.push_received(part.as_bytes()).unwrap();
         }
-        String::from_utf8(replies.give(usize::MAX).collect()).unwrap()
+        String::from_utf8(replies.drain(usize::MAX).collect()).unwrap()
     }
 
     #[test]
@@ -143,18 +143,18 @@ mod tests {
 
     #[test]
     fn a_line_without_an_end_is_an_error() {
-        assert!(Replies::default().take(&[b'x'; LINE_BYTES_MAX]).is_ok());
-        assert!(Replies::default().take(&[b'x'; LINE_BYTES_MAX + 1]).is_err());
+        assert!(Replies::default().push_received(&[b'x'; LINE_BYTES_MAX]).is_ok());
+        assert!(Replies::default().push_received(&[b'x'; LINE_BYTES_MAX + 1]).is_err());
     }
 
     #[test]
-    fn lettre_reads_as_much_as_it_has_room_for() {
+    fn a_partial_read_leaves_the_rest_of_the_reply_buffered() {
         let mut replies = Replies::default();
-        replies.take(b"250 ok\r\n").unwrap();
+        replies.push_received(b"250 ok\r\n").unwrap();
 
-        assert_eq!(replies.give(4).collect::<Vec<_>>(), b"250 ");
+        assert_eq!(replies.drain(4).collect::<Vec<_>>(), b"250 ");
         assert!(!replies.is_empty());
-        assert_eq!(replies.give(9).collect::<Vec<_>>(), b"ok\r\n");
+        assert_eq!(replies.drain(9).collect::<Vec<_>>(), b"ok\r\n");
         assert!(replies.is_empty());
     }
 }

@@ -24,10 +24,10 @@ use super::{
     auth::{AuthError, Mechanism},
     message::Message,
     replies,
-    wire::Line,
+    wire::Transport,
 };
 use crate::{
-    integrations::{Degradation, FailureReason, HandedOver, Notification, NotifyError, Progress},
+    integrations::{BodySent, Degradation, FailureReason, Notification, NotifyError, Progress},
     net::{
         http_client::{self, Dialer, Preparation, Step, TokenSource},
         tls::ServerName,
@@ -69,10 +69,10 @@ enum Cause {
     #[error("{0}")]
     Broken(String),
     #[error("no answer within {} s", .0.as_secs())]
-    Silent(Duration),
+    Timeout(Duration),
     /// The client has given up, for example because it cannot authenticate.
     #[error("{0}")]
-    Ours(String),
+    Client(String),
     /// The mail exceeds the server's size limit. The value is that limit in bytes.
     #[error("the mail is larger than the {0} bytes that the server takes")]
     TooLarge(usize),
@@ -80,16 +80,16 @@ enum Cause {
 
 /// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit or a temporary fault. The code is
 /// not enough to tell, because it also stands for lasting faults, such as `4.7.1` for a denied relay.
-fn will_pass(reply: &str) -> bool {
+fn is_transient(reply: &str) -> bool {
     const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
 
     // The class 4.7 is a policy, 4.2.2 is a full mailbox, and 4.5.3 means that this mail has too many recipients
     // (RFC 3463).
-    let is_passing_policy = reply.contains(" 4.7.") && reply.contains("try again");
+    let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
     let is_temporary = reply.contains("temporar") && !reply.contains(" 4.2.2");
     let is_limit = WORDS.iter().any(|word| reply.contains(word));
-    is_passing_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
+    is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
 }
 
 impl Failure {
@@ -112,7 +112,7 @@ impl Failure {
     fn progress(&self) -> Progress {
         match self.cause {
             _ if self.is_refused_password => Progress::LoginRefused,
-            Cause::Reply { ref text, .. } if self.is_deferred_address && will_pass(text) => Progress::Throttled,
+            Cause::Reply { ref text, .. } if self.is_deferred_address && is_transient(text) => Progress::Throttled,
             _ if self.is_deferred_address => Progress::Deferred,
             Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
@@ -124,11 +124,11 @@ impl Failure {
     pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
         match &self.cause {
             Cause::TooLarge(bytes_max) => Some(*bytes_max),
-            _ => self.is_of_size().then_some(bytes / 2),
+            _ => self.is_too_large().then_some(bytes / 2),
         }
     }
 
-    fn is_of_size(&self) -> bool {
+    fn is_too_large(&self) -> bool {
         match &self.cause {
             // A server that advertises no size limit refuses a large mail only after reading it. 552 also stands for a
             // full mailbox and for a filter's verdict, which the status code of RFC 3463 tells apart.
@@ -143,7 +143,7 @@ impl Failure {
     /// Whether a content filter may have refused the mail: the server read it, and refused it for a reason other than
     /// its size or the mailbox.
     pub(super) fn may_be_filter(&self) -> bool {
-        self.may_be_content() && !self.is_of_size()
+        self.may_be_content() && !self.is_too_large()
     }
 
     /// Whether the mail's content or size may have caused the failure. Filters refuse a mail after reading it. The
@@ -156,8 +156,8 @@ impl Failure {
     }
 
     /// Whether the connection is still usable for QUIT.
-    fn leaves_the_line_open(&self) -> bool {
-        matches!(self.cause, Cause::Reply { .. } | Cause::Ours(_) | Cause::TooLarge(_))
+    fn is_connection_usable(&self) -> bool {
+        matches!(self.cause, Cause::Reply { .. } | Cause::Client(_) | Cause::TooLarge(_))
     }
 }
 
@@ -171,7 +171,7 @@ impl From<Failure> for NotifyError {
             retry_after: None,
             counts_at_once: false,
             may_be_content: failure.may_be_content(),
-            is_of_template: false,
+            is_template_error: false,
         }
     }
 }
@@ -211,11 +211,11 @@ impl Mailer<'_> {
     /// Connects to the server, and returns the size limit that it advertises, if any.
     pub(super) async fn size_limit(&self) -> Result<Option<usize>, Failure> {
         let _preparation = Preparation::begin();
-        let mut session = Session::open(self, &HandedOver::default()).await?;
-        session.introduce().await?;
+        let mut session = Session::open(self, &BodySent::default()).await?;
+        session.greet_and_starttls().await?;
 
         let limit = session.server.bytes_max;
-        session.say_goodbye();
+        session.quit();
         Ok(limit)
     }
 
@@ -223,11 +223,11 @@ impl Mailer<'_> {
     /// outstanding.
     pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         let preparation = Preparation::begin();
-        let mut session = Session::open(self, &notification.handed_over).await?;
+        let mut session = Session::open(self, &notification.body_sent).await?;
         let outcome = session.exchange(message, notification, preparation).await;
 
-        if outcome.as_ref().err().is_none_or(Failure::leaves_the_line_open) {
-            session.say_goodbye();
+        if outcome.as_ref().err().is_none_or(Failure::is_connection_usable) {
+            session.quit();
         }
         outcome
     }
@@ -237,7 +237,7 @@ impl Mailer<'_> {
 struct Session<'a> {
     config: &'a EmailConfig,
     tokens: Option<&'a TokenSource>,
-    line: Line,
+    transport: Transport,
     connection: AsyncSmtpConnection,
     server: Extensions,
 }
@@ -283,7 +283,7 @@ pub(super) fn implicit_tls(config: &EmailConfig) -> bool {
 
 impl<'a> Session<'a> {
     /// Connects, with TLS if it is implicit. The dial timeout does not cover the greeting, which some servers delay.
-    async fn open(mailer: &Mailer<'a>, handed_over: &HandedOver) -> Result<Self, Failure> {
+    async fn open(mailer: &Mailer<'a>, body_sent: &BodySent) -> Result<Self, Failure> {
         let Mailer { config, dialer, tokens } = *mailer;
         let implicit = implicit_tls(config);
         let step = if implicit { "establish TLS connection to server" } else { "establish connection to server" };
@@ -292,24 +292,25 @@ impl<'a> Session<'a> {
 
         let own_dialer = dialer.clone();
         let own_host = host.to_owned();
-        let handed_over = handed_over.clone();
+        let body_sent = body_sent.clone();
         let implicit = implicit.then(|| config.clone());
         let connect = |progress| async move {
             let stream = own_dialer.dial(&own_host, port, &progress).await.map_err(|(_, text)| failed(text))?;
-            let line = Line::new(stream, &handed_over);
+            let transport = Transport::new(stream, &body_sent);
             if let Some(config) = implicit {
                 *progress.lock() = Step::Handshake;
-                encrypt(&line, &config, step).await?;
+                encrypt(&transport, &config, step).await?;
             }
-            Ok::<_, Failure>(line)
+            Ok::<_, Failure>(transport)
         };
 
-        let line = dialer.limits.run(&format!("{host}:{port}"), connect).await.map_err(|late| failed(late.text))??;
-        let connection = line.connection().await.map_err(|error| Failure::new(step, error.into()))?;
-        Ok(Session { config, tokens, line, connection, server: Extensions::default() })
+        let transport =
+            dialer.limits.run(&format!("{host}:{port}"), connect).await.map_err(|late| failed(late.text))??;
+        let connection = transport.connection().await.map_err(|error| Failure::new(step, error.into()))?;
+        Ok(Session { config, tokens, transport, connection, server: Extensions::default() })
     }
 
-    async fn introduce(&mut self) -> Result<(), Failure> {
+    async fn greet_and_starttls(&mut self) -> Result<(), Failure> {
         self.greeting().await?;
         self.hello().await?;
         if self.config.requires_tls() && !implicit_tls(self.config) {
@@ -324,7 +325,7 @@ impl<'a> Session<'a> {
         notification: &Notification,
         preparation: Preparation,
     ) -> Result<(), Failure> {
-        self.introduce().await?;
+        self.greet_and_starttls().await?;
         if let Some(bytes_max) = self.server.bytes_max
             && message.text.len() > bytes_max
         {
@@ -363,7 +364,7 @@ impl<'a> Session<'a> {
             "" => "localhost",
             name if name.contains(['\r', '\n']) => {
                 let text = "smtp: a line must not contain CR or LF".to_owned();
-                return Err(Failure::permanent(STEP, Cause::Ours(text)));
+                return Err(Failure::permanent(STEP, Cause::Client(text)));
             }
             name => name,
         };
@@ -389,17 +390,17 @@ impl<'a> Session<'a> {
             let text = format!(
                 "'require_tls' is true (default) but \"{host}:{port}\" does not advertise the STARTTLS extension"
             );
-            return Err(Failure::new(STEP, Cause::Ours(text)));
+            return Err(Failure::new(STEP, Cause::Client(text)));
         }
 
         positive(self.ask(Starttls).await).map_err(|cause| Failure::new(STEP, cause))?;
-        encrypt(&self.line, self.config, STEP).await?;
-        self.connection = self.line.connection().await.map_err(|error| Failure::new(STEP, error.into()))?;
+        encrypt(&self.transport, self.config, STEP).await?;
+        self.connection = self.transport.connection().await.map_err(|error| Failure::new(STEP, error.into()))?;
         self.hello().await
     }
 
     async fn authenticate(&mut self) -> Result<(), Failure> {
-        let Err(failure) = self.say_who().await else { return Ok(()) };
+        let Err(failure) = self.log_in().await else { return Ok(()) };
         let is_refused = matches!(failure.cause, Cause::Reply { code: 500.., .. });
         if !is_refused {
             return Err(failure);
@@ -414,16 +415,16 @@ impl<'a> Session<'a> {
     }
 
     /// Authenticates, if a user name is configured and the server offers AUTH.
-    async fn say_who(&mut self) -> Result<(), Failure> {
+    async fn log_in(&mut self) -> Result<(), Failure> {
         let Some(offered) = self.server.auth.take() else { return Ok(()) };
         if self.config.auth_username.is_empty() {
             return Ok(());
         }
 
-        let ours = |error: AuthError| Cause::Ours(error.to_string());
+        let client_error = |error: AuthError| Cause::Client(error.to_string());
         let mechanism = Mechanism::choose(&offered, self.config, self.tokens)
             .await
-            .map_err(|error| Failure::new("find auth mechanism", ours(error)))?;
+            .map_err(|error| Failure::new("find auth mechanism", client_error(error)))?;
 
         // Some servers echo a command that they do not understand, so the secret is redacted from their replies.
         let failed = |cause| {
@@ -435,7 +436,8 @@ impl<'a> Session<'a> {
             Failure::new(format!("{} auth", mechanism.name()), cause)
         };
 
-        let (command, later) = mechanism.command(self.config, self.line.is_encrypted()).map_err(|e| failed(ours(e)))?;
+        let (command, later) =
+            mechanism.command(self.config, self.transport.is_encrypted()).map_err(|e| failed(client_error(e)))?;
         let mut reply = self.ask(RawCommand(&command)).await.map_err(failed)?;
         if let Some(response) = later
             && reply.has_code(334)
@@ -455,7 +457,7 @@ impl<'a> Session<'a> {
                 Err(error) => {
                     // Ends the exchange; the server answers 501.
                     let _ = timeout(QUIT_MAX, self.ask(RawCommand("*"))).await;
-                    return Err(failed(ours(error)));
+                    return Err(failed(client_error(error)));
                 }
             };
             reply = self.ask(RawCommand(&answer)).await.map_err(failed)?;
@@ -530,7 +532,7 @@ impl<'a> Session<'a> {
         for (to, verdict, failure) in left_out {
             tracing::warn!(receiver = &*message.receiver, integration = "email", %to, err = %failure,
                 "a recipient is {verdict}: the mail goes to the others");
-            message.faults.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
+            message.degradations.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
         }
         Ok(())
     }
@@ -542,8 +544,8 @@ impl<'a> Session<'a> {
         preparation.finish().await;
 
         // If the attempt is cancelled, the connection is reset, so that this mail cannot arrive after a later one.
-        self.line.set_reset_on_close(true);
-        self.line.sends_message();
+        self.transport.set_reset_on_close(true);
+        self.transport.sends_message();
         let reply = within(MESSAGE_MAX, async { Ok(self.connection.message(message.text.as_bytes()).await?) }).await;
         let outcome = positive(reply).map(drop);
         outcome.map_err(|cause| Failure { sent: true, ..Failure::new("delivery failure", cause) })
@@ -555,8 +557,8 @@ impl<'a> Session<'a> {
     }
 
     /// Sends QUIT in the background, so that a slow reply does not delay the outcome.
-    fn say_goodbye(mut self) {
-        self.line.set_reset_on_close(false);
+    fn quit(mut self) {
+        self.transport.set_reset_on_close(false);
         tokio::spawn(async move {
             // The outcome is already known.
             let _ = timeout(QUIT_MAX, self.connection.command(Quit)).await;
@@ -584,7 +586,7 @@ fn unexpected(reply: &Response) -> Cause {
 }
 
 async fn within<T>(limit: Duration, step: impl Future<Output = Result<T, Cause>>) -> Result<T, Cause> {
-    timeout(limit, step).await.unwrap_or(Err(Cause::Silent(limit)))
+    timeout(limit, step).await.unwrap_or(Err(Cause::Timeout(limit)))
 }
 
 /// Returns the host and port of the configured server.
@@ -605,18 +607,18 @@ fn port_number(port: &str) -> Option<u16> {
 }
 
 /// Performs the TLS handshake on `transport`. The files of `tls_config` are read again for each connection.
-async fn encrypt(line: &Line, config: &EmailConfig, step: &str) -> Result<(), Failure> {
-    let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Ours(text));
+async fn encrypt(transport: &Transport, config: &EmailConfig, step: &str) -> Result<(), Failure> {
+    let unusable = |text: String| Failure::permanent("parse TLS configuration", Cause::Client(text));
     let settings = config.tls();
     let name = if settings.server_name.is_empty() { &config.smarthost.host } else { &settings.server_name };
     let name = ServerName::new(name).ok_or_else(|| unusable(format!("\"{name}\" is no valid server name")))?;
 
     let client = spawn_blocking(move || http_client::client_config(&settings))
         .await
-        .map_err(|_| Failure::new("parse TLS configuration", Cause::Ours("interrupted".to_owned())))?
+        .map_err(|_| Failure::new("parse TLS configuration", Cause::Client("interrupted".to_owned())))?
         .map_err(|error| unusable(error.to_string()))?;
 
-    let handshake = async { line.encrypt(&client, &name).await.map_err(Cause::broken) };
+    let handshake = async { transport.encrypt(&client, &name).await.map_err(Cause::broken) };
     within(REPLY_MAX, handshake).await.map_err(|cause| Failure::new(step, cause))
 }
 

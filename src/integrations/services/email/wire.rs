@@ -36,7 +36,7 @@ use tokio::{
 
 use super::replies::Replies;
 use crate::{
-    integrations::HandedOver,
+    integrations::BodySent,
     net::{
         http_client::set_reset_on_close,
         tls::{self, ServerName},
@@ -51,11 +51,11 @@ const READ_BYTES: usize = 2 * 1024;
 
 /// A plain or TLS connection to the server. Clones share the socket, and one clone is in the [`Wire`] that lettre owns.
 #[derive(Clone, Debug)]
-pub(super) struct Line {
+pub(super) struct Transport {
     socket: Arc<Mutex<Socket>>,
     /// Whether the message is being sent, so that the next reply is the final one.
     is_last: Arc<AtomicBool>,
-    handed_over: HandedOver,
+    body_sent: BodySent,
 }
 
 #[derive(Debug)]
@@ -66,10 +66,10 @@ enum Socket {
     Gone,
 }
 
-impl Line {
-    pub(super) fn new(stream: TcpStream, handed_over: &HandedOver) -> Self {
+impl Transport {
+    pub(super) fn new(stream: TcpStream, body_sent: &BodySent) -> Self {
         let socket = Arc::new(Mutex::new(Socket::Clear(stream)));
-        Line { socket, is_last: Arc::default(), handed_over: handed_over.clone() }
+        Transport { socket, is_last: Arc::default(), body_sent: body_sent.clone() }
     }
 
     /// Marks that the message is about to be written. The next read then means that all of it was written, and sets
@@ -107,7 +107,7 @@ impl Line {
 
     /// Creates a lettre connection over this transport, without sending anything to the server or reading from it.
     pub(super) async fn connection(&self) -> Result<AsyncSmtpConnection, Error> {
-        let wire = Wire { line: self.clone(), prologue: PROLOGUE, replies: Replies::default() };
+        let wire = Wire { transport: self.clone(), prologue: PROLOGUE, replies: Replies::default() };
         AsyncSmtpConnection::connect_with_transport(Box::new(wire), &ClientId::Domain(String::new())).await
     }
 }
@@ -115,7 +115,7 @@ impl Line {
 /// The stream that lettre reads and writes: a [`Transport`], preceded by the fake replies of [`PROLOGUE`].
 #[derive(Debug)]
 struct Wire {
-    line: Line,
+    transport: Transport,
     /// The entries of [`PROLOGUE`] that lettre has not read yet.
     prologue: &'static [&'static str],
     replies: Replies,
@@ -129,14 +129,14 @@ impl AsyncRead for Wire {
             return Poll::Ready(Ok(()));
         }
 
-        if self.line.is_last.load(Ordering::Relaxed) {
-            self.line.handed_over.set();
+        if self.transport.is_last.load(Ordering::Relaxed) {
+            self.transport.body_sent.set();
         }
 
         while self.replies.is_empty() {
             let mut space = [0; READ_BYTES];
             let mut received = ReadBuf::new(&mut space);
-            ready!(match &mut *self.line.socket() {
+            ready!(match &mut *self.transport.socket() {
                 Socket::Clear(stream) => Pin::new(stream).poll_read(cx, &mut received),
                 Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_read(cx, &mut received),
                 Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
@@ -146,11 +146,11 @@ impl AsyncRead for Wire {
                 let closed = io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection");
                 return Poll::Ready(Err(closed));
             }
-            self.replies.take(received.filled())?;
+            self.replies.push_received(received.filled())?;
         }
 
-        let room = buffer.remaining();
-        for byte in self.replies.give(room) {
+        let remaining = buffer.remaining();
+        for byte in self.replies.drain(remaining) {
             buffer.put_slice(&[byte]);
         }
         Poll::Ready(Ok(()))
@@ -163,7 +163,7 @@ impl AsyncWrite for Wire {
             return Poll::Ready(Ok(bytes.len()));
         }
 
-        match &mut *self.line.socket() {
+        match &mut *self.transport.socket() {
             Socket::Clear(stream) => Pin::new(stream).poll_write(cx, bytes),
             Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_write(cx, bytes),
             Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
@@ -171,7 +171,7 @@ impl AsyncWrite for Wire {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut *self.line.socket() {
+        match &mut *self.transport.socket() {
             Socket::Clear(stream) => Pin::new(stream).poll_flush(cx),
             Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_flush(cx),
             Socket::Gone => Poll::Ready(Err(io::ErrorKind::NotConnected.into())),
@@ -179,7 +179,7 @@ impl AsyncWrite for Wire {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut *self.line.socket() {
+        match &mut *self.transport.socket() {
             Socket::Clear(stream) => Pin::new(stream).poll_shutdown(cx),
             Socket::Encrypted(stream) => Pin::new(stream.as_mut()).poll_shutdown(cx),
             Socket::Gone => Poll::Ready(Ok(())),
@@ -189,7 +189,7 @@ impl AsyncWrite for Wire {
 
 impl AsyncTokioStream for Wire {
     fn peer_addr(&self) -> io::Result<SocketAddr> {
-        match &*self.line.socket() {
+        match &*self.transport.socket() {
             Socket::Clear(stream) => stream.peer_addr(),
             Socket::Encrypted(stream) => stream.get_ref().peer_addr(),
             Socket::Gone => Err(io::ErrorKind::NotConnected.into()),

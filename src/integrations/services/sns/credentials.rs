@@ -64,7 +64,7 @@ struct CredentialsJson {
 
 impl Credentials {
     /// Returns credentials that do not expire, or `None` unless both keys are given.
-    fn lasting(access_key: Option<&str>, secret_key: Option<&str>, session_token: Option<&str>) -> Option<Self> {
+    fn long_term(access_key: Option<&str>, secret_key: Option<&str>, session_token: Option<&str>) -> Option<Self> {
         Some(Credentials {
             access_key: access_key?.to_owned(),
             secret_key: secret_key?.to_owned(),
@@ -108,7 +108,7 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
         retry_after: None,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 
@@ -128,10 +128,10 @@ pub(super) struct Provider<'a> {
 #[derive(Default)]
 pub(super) struct Cache(Mutex<Option<Credentials>>);
 
-type Found<'f> = Pin<Box<dyn Future<Output = Result<Credentials, NotifyError>> + Send + 'f>>;
+type CredentialsFuture<'f> = Pin<Box<dyn Future<Output = Result<Credentials, NotifyError>> + Send + 'f>>;
 
 impl Cache {
-    pub async fn or_from(&self, provider: &Provider<'_>) -> Result<Credentials, NotifyError> {
+    pub async fn get_or_fetch(&self, provider: &Provider<'_>) -> Result<Credentials, NotifyError> {
         let mut cache = self.0.lock().await;
         if let Some(credentials) = &*cache
             && credentials.good_at(provider.sender.now())
@@ -188,7 +188,7 @@ impl Provider<'_> {
         match self.environment.get("AWS_PROFILE") {
             Some(name) => self.of_profile(name, 0).await,
             None if self.profiles.get(DEFAULT_PROFILE).is_some() => self.of_profile(DEFAULT_PROFILE, 0).await,
-            None => self.of_place().await,
+            None => self.of_metadata_service().await,
         }
     }
 
@@ -196,19 +196,19 @@ impl Provider<'_> {
         let get = |name| self.environment.get(name);
         let access = get("AWS_ACCESS_KEY_ID").or_else(|| get("AWS_ACCESS_KEY"));
         let secret = get("AWS_SECRET_ACCESS_KEY").or_else(|| get("AWS_SECRET_KEY"));
-        Credentials::lasting(access, secret, get("AWS_SESSION_TOKEN"))
+        Credentials::long_term(access, secret, get("AWS_SESSION_TOKEN"))
     }
 
     /// Fetches credentials from the container's metadata service if the environment names one, and otherwise from
     /// EC2's.
-    async fn of_place(&self) -> Result<Credentials, NotifyError> {
+    async fn of_metadata_service(&self) -> Result<Credentials, NotifyError> {
         match self.container() {
             Some(container) => self.of_container(container?).await,
-            None => self.of_machine().await,
+            None => self.of_instance().await,
         }
     }
 
-    fn of_profile<'s>(&'s self, name: &'s str, depth: usize) -> Found<'s> {
+    fn of_profile<'s>(&'s self, name: &'s str, depth: usize) -> CredentialsFuture<'s> {
         Box::pin(async move {
             if depth >= PROFILES_MAX {
                 return Err(unavailable("profiles refer to one another in a circle"));
@@ -237,7 +237,7 @@ impl Provider<'_> {
         }
 
         let keys =
-            Credentials::lasting(get("aws_access_key_id"), get("aws_secret_access_key"), get("aws_session_token"));
+            Credentials::long_term(get("aws_access_key_id"), get("aws_secret_access_key"), get("aws_session_token"));
         if let Some(keys) = keys {
             return Ok(keys);
         }
@@ -247,8 +247,8 @@ impl Provider<'_> {
             Some("Environment") => {
                 return self.of_environment().ok_or_else(|| unavailable("the environment holds no keys"));
             }
-            Some("Ec2InstanceMetadata") => return self.of_machine().await,
-            Some("EcsContainer") => return self.of_place().await,
+            Some("Ec2InstanceMetadata") => return self.of_instance().await,
+            Some("EcsContainer") => return self.of_metadata_service().await,
             Some(other) => return Err(unavailable(&format!("unknown credential_source {other:?}"))),
         }
 
@@ -259,7 +259,7 @@ impl Provider<'_> {
         }
         match get("credential_process") {
             Some(command) => of_process(command).await,
-            None => self.of_place().await,
+            None => self.of_metadata_service().await,
         }
     }
 }

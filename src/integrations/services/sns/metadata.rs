@@ -13,9 +13,9 @@ use crate::{
 /// The initial timeout of a metadata request. It is short, because a metadata service responds at once if it exists.
 const TIME_MAX: Duration = Duration::from_secs(5);
 const CONTAINER: &str = "http://169.254.170.2";
-const MACHINE: &str = "http://169.254.169.254";
+const INSTANCE: &str = "http://169.254.169.254";
 const TOKEN: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token");
-const TOKEN_LIFE: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token-ttl-seconds");
+const TOKEN_LIFETIME: HeaderName = HeaderName::from_static("x-aws-ec2-metadata-token-ttl-seconds");
 
 impl Provider<'_> {
     /// Returns the URL of the container's credentials, or `None` if the environment names none. An unsafe URL is an
@@ -26,7 +26,7 @@ impl Provider<'_> {
         }
 
         let url = self.environment.get("AWS_CONTAINER_CREDENTIALS_FULL_URI")?;
-        if !may_ask(url) {
+        if !is_safe_endpoint(url) {
             let reason = "AWS_CONTAINER_CREDENTIALS_FULL_URI is neither https nor an address of this host";
             return Some(Err(unavailable(reason)));
         }
@@ -54,15 +54,15 @@ impl Provider<'_> {
         Credentials::read(&body).ok_or_else(|| unavailable("the container's answer holds no credentials"))
     }
 
-    pub(super) async fn of_machine(&self) -> Result<Credentials, NotifyError> {
+    pub(super) async fn of_instance(&self) -> Result<Credentials, NotifyError> {
         if self.environment.is_true("AWS_EC2_METADATA_DISABLED") {
             return Err(unavailable("none are configured, and AWS_EC2_METADATA_DISABLED is set"));
         }
 
-        let base = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or(MACHINE).trim_end_matches('/');
-        let life = HeaderMap::from_iter([(TOKEN_LIFE, HeaderValue::from_static("21600"))]);
+        let base = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or(INSTANCE).trim_end_matches('/');
+        let lifetime = HeaderMap::from_iter([(TOKEN_LIFETIME, HeaderValue::from_static("21600"))]);
         let request =
-            Request { method: Method::PUT, headers: life, ..Request::get(format!("{base}/latest/api/token")) };
+            Request { method: Method::PUT, headers: lifetime, ..Request::get(format!("{base}/latest/api/token")) };
         let token = self.ask("EC2 metadata token", request).await?;
         let token = HeaderValue::from_bytes(token.trim_ascii()).map_err(|_| unavailable("no EC2 metadata token"))?;
 
@@ -99,7 +99,7 @@ impl Provider<'_> {
 }
 
 /// Whether credentials may be fetched from `url`. Plain HTTP is allowed only to loopback and the container endpoints.
-fn may_ask(url: &str) -> bool {
+fn is_safe_endpoint(url: &str) -> bool {
     const NEAR: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
 
     let Ok(url) = url::Url::parse(url) else { return false };
@@ -112,17 +112,17 @@ fn may_ask(url: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::may_ask;
+    use super::is_safe_endpoint;
 
     #[test]
-    fn clear_text_stays_on_the_host() {
+    fn plain_http_is_allowed_only_to_local_endpoints() {
         for near in
             ["http://127.0.0.1:9/x", "http://[::1]/", "http://169.254.170.23/v1/credentials", "https://far.example"]
         {
-            assert!(may_ask(near), "{near}");
+            assert!(is_safe_endpoint(near), "{near}");
         }
         for far in ["http://far.example/", "http://10.0.0.1/", "file:///x", ""] {
-            assert!(!may_ask(far), "{far}");
+            assert!(!is_safe_endpoint(far), "{far}");
         }
     }
 }

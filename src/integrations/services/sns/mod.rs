@@ -127,7 +127,7 @@ impl Settings for SnsConfig {
     }
 
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-        Ok(Box::new(Sns::within(Environment::from_process(), self, context)?))
+        Ok(Box::new(Sns::with_environment(Environment::from_process(), self, context)?))
     }
 }
 
@@ -142,7 +142,11 @@ struct Sns {
 }
 
 impl Sns {
-    fn within(environment: Environment, config: &SnsConfig, context: &BuildContext) -> Result<Self, BuildError> {
+    fn with_environment(
+        environment: Environment,
+        config: &SnsConfig,
+        context: &BuildContext,
+    ) -> Result<Self, BuildError> {
         let bundle = environment.get("AWS_CA_BUNDLE").map(PathBuf::from);
         let configured = config.http_config.as_deref().map_or_else(direct, http_config);
         let uses_aws_client = config.use_aws_http_client || bundle.is_some();
@@ -198,8 +202,11 @@ impl Sns {
             profiles: &profiles,
             region: &region,
         };
-        let credentials =
-            if is_offline { Credentials::stand_in() } else { Preparation::of(self.cache.or_from(&provider)).await? };
+        let credentials = if is_offline {
+            Credentials::stand_in()
+        } else {
+            Preparation::of(self.cache.get_or_fetch(&provider)).await?
+        };
         render.add_secrets([credentials.secret_key.clone(), credentials.session_token.clone()]);
 
         let with = |subject: &str| {
@@ -278,10 +285,10 @@ impl Sns {
 
     fn check_response(&self, response: &Response) -> Result<(), NotifyError> {
         // SNS also answers 400 when it throttles, or when an endpoint or a key is disabled.
-        let is_of_text =
+        let may_be_content =
             response::code(response).is_none_or(|code| code.contains("Parameter") || code.contains("Validation"));
         let outcome = http_status::check_with(response, &[], self.sender.now(), response::error_detail);
-        if is_of_text { outcome } else { outcome.map_err(NotifyError::not_of_text) }
+        if may_be_content { outcome } else { outcome.map_err(NotifyError::not_caused_by_text) }
     }
 
     fn attributes(&self, render: &Render<'_>) -> Result<BTreeMap<String, String>, NotifyError> {
@@ -316,11 +323,11 @@ impl Sns {
             return Ok(message);
         }
 
-        let room = if is_sms { limit } else { limit.saturating_sub(TRUNCATED_BYTES) };
+        let budget = if is_sms { limit } else { limit.saturating_sub(TRUNCATED_BYTES) };
         if notification.alerts.len() == 1 && !is_document(&message) {
-            message.truncate(message.floor_char_boundary(room));
+            message.truncate(message.floor_char_boundary(budget));
         } else {
-            message = render.fitted("message", &config.message, Limit::Bytes(room))?;
+            message = render.fitted("message", &config.message, Limit::Bytes(budget))?;
         }
         attributes.insert("truncated".to_owned(), "true".to_owned());
         Ok(message)

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn both_files_make_one_profile() {
+    async fn the_config_and_credentials_files_merge_into_one_profile() {
         let dir = tempfile::tempdir().unwrap();
         let config = dir.path().join("config");
         let credentials = dir.path().join("credentials");

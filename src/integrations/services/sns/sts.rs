@@ -15,7 +15,7 @@ use crate::{
 
 const VERSION: &str = "2011-06-15";
 /// The lifetime to request for a role's credentials. It is the same as the AWS SDK requests.
-const LIFE_SECONDS: &str = "900";
+const LIFETIME_SECONDS: &str = "900";
 
 /// The role to assume.
 #[derive(Clone, Copy)]
@@ -29,7 +29,7 @@ impl Provider<'_> {
     pub(super) async fn assume_role(&self, role: Role<'_>, base: &Credentials) -> Result<Credentials, NotifyError> {
         let scope = Scope { service: "sts", region: self.region };
         let form =
-            self.form("AssumeRole", role, &[("DurationSeconds", LIFE_SECONDS), ("ExternalId", role.external_id)]);
+            self.form("AssumeRole", role, &[("DurationSeconds", LIFETIME_SECONDS), ("ExternalId", role.external_id)]);
 
         let request = self.sts()?.post_signed(form, scope, base, self.sender.now());
         let request = request.ok_or_else(|| unavailable("they hold characters that no HTTP header may have"))?;
@@ -71,7 +71,7 @@ impl Provider<'_> {
     async fn fetch_role(&self, action: &str, request: Request) -> Result<Credentials, NotifyError> {
         let response = self.sender.exchange(request).await?;
         http_status::check_with(&response, &[], self.sender.now(), super::response::error_detail)
-            .map_err(NotifyError::not_of_text)
+            .map_err(NotifyError::not_caused_by_text)
             .map_err(|error| NotifyError { message: format!("STS {action}: {}", error.message), ..error })?;
 
         let body = String::from_utf8_lossy(&response.body);

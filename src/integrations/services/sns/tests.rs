@@ -73,9 +73,9 @@ fn notification() -> Notification {
         is_new_incident: false,
         was_deferred: false,
         cannot_wait: false,
-        handed_over: Default::default(),
+        body_sent: Default::default(),
         memory_budget: usize::MAX,
-        faults: Default::default(),
+        degradations: Default::default(),
     }
 }
 
@@ -92,7 +92,7 @@ impl Run {
         environment: impl FnOnce(&Server) -> Environment,
     ) -> Self {
         let server = Server::start(move |seen| if seen.uri == "/sns" { Answer::ok() } else { answer(seen) }).await;
-        let sns = Sns::within(environment(&server), &config(&server.url("/sns"), sigv4), &context()).unwrap();
+        let sns = Sns::with_environment(environment(&server), &config(&server.url("/sns"), sigv4), &context()).unwrap();
         let outcome = sns.notify(&notification()).await;
         Run { server, outcome }
     }
@@ -156,7 +156,7 @@ async fn a_web_identity_is_exchanged_for_a_role_without_a_signature() {
 }
 
 #[tokio::test]
-async fn a_container_answers_to_its_token() {
+async fn container_credentials_are_fetched_with_the_authorization_token() {
     let dir = tempfile::tempdir().unwrap();
     let token = dir.path().join("token");
     std::fs::write(&token, "pod-token\n").unwrap();
@@ -174,7 +174,7 @@ async fn a_container_answers_to_its_token() {
 }
 
 #[tokio::test]
-async fn a_machine_is_asked_for_its_role_with_a_session() {
+async fn instance_credentials_are_fetched_with_a_session_token() {
     let answer = |seen: &Seen| match (seen.method.as_str(), seen.uri.as_str()) {
         ("PUT", "/latest/api/token") => Answer::ok().body("imds"),
         ("GET", "/latest/meta-data/iam/security-credentials/") => Answer::ok().body("my-role"),
@@ -240,7 +240,8 @@ async fn credentials_that_end_soon_are_fetched_again_and_refused_ones_forgotten(
         };
         let server = Server::start(answer).await;
         let environment = Environment::of([("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.url("/c").as_str())]);
-        let sns = Sns::within(environment, &config(&server.url("/sns"), Default::default()), &context()).unwrap();
+        let sns =
+            Sns::with_environment(environment, &config(&server.url("/sns"), Default::default()), &context()).unwrap();
 
         for _ in 0..2 {
             assert_eq!(sns.notify(&notification()).await.is_ok(), status == 200);
@@ -255,7 +256,7 @@ async fn without_a_region_nothing_is_sent() {
     let mut config = config("http://127.0.0.1:1/", own);
     config.sigv4.region.clear();
     let send = async |environment: Environment| {
-        Sns::within(environment, &config, &context()).unwrap().notify(&notification()).await.unwrap_err()
+        Sns::with_environment(environment, &config, &context()).unwrap().notify(&notification()).await.unwrap_err()
     };
 
     let error = send(Environment::default()).await;
@@ -286,5 +287,5 @@ async fn a_ca_bundle_of_the_environment_is_trusted_and_leaves_tls_and_proxy_of_t
     assert_eq!(plain.tls.ca, Some(TextSource::File(bundle)));
 
     let missing = Environment::of([("AWS_CA_BUNDLE", "/no/bundle")]);
-    assert!(Sns::within(missing, &config("", Default::default()), &context()).is_err());
+    assert!(Sns::with_environment(missing, &config("", Default::default()), &context()).is_err());
 }

@@ -121,7 +121,7 @@ impl Notifier for PagerClient {
                     retry_after: None,
                     counts_at_once: false,
                     may_be_content: false,
-                    is_of_template: false,
+                    is_template_error: false,
                 });
             }
 

@@ -162,7 +162,7 @@ impl Notifier for Hook {
         };
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
-            n.handed_over.set();
+            n.body_sent.set();
         }
 
         Box::pin(async move {
@@ -211,7 +211,7 @@ fn refused(status: u16, retry_after: Option<Duration>) -> NotifyError {
         retry_after,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }
 

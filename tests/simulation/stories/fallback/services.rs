@@ -51,7 +51,7 @@ impl Outage {
             retry_after: None,
             counts_at_once: false,
             may_be_content: false,
-            is_of_template: false,
+            is_template_error: false,
         }
     }
 }

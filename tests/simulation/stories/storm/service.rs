@@ -119,6 +119,6 @@ fn refusal(status: u16, retry_after: Option<Duration>) -> NotifyError {
         retry_after,
         counts_at_once: false,
         may_be_content: false,
-        is_of_template: false,
+        is_template_error: false,
     }
 }

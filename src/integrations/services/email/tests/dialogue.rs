@@ -18,7 +18,7 @@ use crate::{
 
 /// Waits for QUIT, and returns the commands that `server` has received, without the mail.
 async fn commands(server: &Server) -> Vec<String> {
-    server.heard_all().await.into_iter().filter(|line| !line.starts_with("mail: ")).collect()
+    server.received_until_quit().await.into_iter().filter(|line| !line.starts_with("mail: ")).collect()
 }
 
 fn trusting(ca: &str) -> Tls {
@@ -47,7 +47,7 @@ async fn every_recipient_is_named_to_the_server() {
 }
 
 #[tokio::test]
-async fn helo_is_said_where_ehlo_is_not_understood() {
+async fn helo_is_sent_if_ehlo_is_refused() {
     let server = Server::start(Script { acts: vec![("EHLO", say("502 what?"))], ..Script::default() }).await;
     send(&server, settings()).await.unwrap();
     assert_eq!(commands(&server).await[..2], ["EHLO mon.example.org", "HELO mon.example.org"]);
@@ -75,12 +75,12 @@ async fn lines_that_begin_with_a_dot_arrive_whole() {
     let server = Server::start(Script::default()).await;
     let text = ".first\n..second\n.\nlast".to_owned();
     send(&server, EmailConfig { text, html: String::new(), ..settings() }).await.unwrap();
-    server.heard_all().await;
+    server.received_until_quit().await;
     assert!(server.mail().contains("\r\n.first\r\n..second\r\n.\r\nlast\r\n"));
 }
 
 #[tokio::test]
-async fn starttls_comes_before_everything_that_matters() {
+async fn required_starttls_comes_directly_after_the_first_ehlo() {
     let tls = certificates("mail.example.org", &[&TLS12, &TLS13]);
     let script = Script { extensions: vec!["STARTTLS"], tls: Some(tls.server), ..Script::default() };
     let server = Server::start(script).await;
@@ -148,9 +148,9 @@ async fn implicit_tls_encrypts_from_the_first_byte_whatever_else_is_required() {
 #[tokio::test]
 async fn a_certificate_of_an_unknown_authority_or_a_too_old_protocol_is_refused() {
     let tls = certificates("127.0.0.1", &[&TLS12]);
-    let stranger = certificates("127.0.0.1", &[&TLS12]);
+    let other_authority = certificates("127.0.0.1", &[&TLS12]);
     let cases = [
-        trusting(&stranger.ca),
+        trusting(&other_authority.ca),
         Tls { min_version: TlsVersion("TLS13".into()), ..trusting(&tls.ca) },
         Tls { server_name: "other.example.org".into(), ..trusting(&tls.ca) },
     ];
@@ -181,7 +181,7 @@ async fn authenticated(extensions: &'static str, config: EmailConfig) -> Vec<Str
 }
 
 #[tokio::test]
-async fn plain_is_one_command() {
+async fn plain_authentication_takes_one_command() {
     let config = EmailConfig { auth_identity: "id".into(), auth_password: "pä ss".into(), ..settings() };
     let expected = format!("AUTH PLAIN {}", BASE64_STANDARD.encode("id\0tim\0pä ss"));
     assert_eq!(authenticated("AUTH PLAIN LOGIN", config).await, [expected]);
@@ -202,13 +202,13 @@ async fn cram_md5_answers_the_challenge() {
 }
 
 #[tokio::test]
-async fn a_server_that_does_not_ask_gets_no_password() {
+async fn a_server_without_auth_gets_no_password() {
     let config = EmailConfig { auth_password: "pw".into(), ..settings() };
     assert!(authenticated("8BITMIME", config).await.is_empty());
 }
 
 #[tokio::test]
-async fn without_a_name_nobody_authenticates() {
+async fn without_a_username_auth_is_not_sent() {
     let server = Server::start(Script { extensions: vec!["AUTH PLAIN"], ..Script::default() }).await;
     send(&server, EmailConfig { auth_password: "pw".into(), ..settings() }).await.unwrap();
     assert!(!commands(&server).await.iter().any(|line| line.starts_with("AUTH")));
@@ -239,7 +239,7 @@ async fn a_positive_reply_may_hold_unusual_bytes() {
 
 #[tokio::test]
 async fn a_slow_quit_does_not_delay_the_outcome() {
-    let server = Server::start(Script { acts: vec![("QUIT", super::server::Act::Hush)], ..Script::default() }).await;
+    let server = Server::start(Script { acts: vec![("QUIT", super::server::Act::Hang)], ..Script::default() }).await;
     let clock = Clock::system();
 
     // The server switches to virtual time at QUIT, so a wait for its reply would show here with its whole 10 s.
@@ -248,5 +248,5 @@ async fn a_slow_quit_does_not_delay_the_outcome() {
     let took = clock.monotonic() - began;
 
     assert!(took < Duration::from_secs(5), "{took:?}");
-    assert_eq!(server.heard_all().await.last().unwrap(), "QUIT");
+    assert_eq!(server.received_until_quit().await.last().unwrap(), "QUIT");
 }

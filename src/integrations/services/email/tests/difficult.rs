@@ -17,7 +17,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_part_or_header_whose_template_fails_gets_a_fallback() {
+async fn a_part_or_header_whose_template_fails_gets_a_substitute_text() {
     let headers =
         [("X-Team", "{{ nope }}"), ("Subject", "{{ nope }}")].map(|(name, text)| (name.to_owned(), text.to_owned()));
     let config = EmailConfig {
@@ -165,7 +165,7 @@ async fn a_552_is_reported_as_it_came_and_shortens_the_mail_only_if_it_may_be_ab
 }
 
 #[tokio::test]
-async fn a_plainer_mail_has_no_html() {
+async fn a_mail_in_the_plain_form_has_no_html() {
     let server = Server::start(Script::default()).await;
     let plain = crate::integrations::Notification { form: crate::integrations::Form::Plain, ..notification("api") };
     email(EmailConfig { smarthost: local(server.port.to_string()), ..settings() }).notify(&plain).await.unwrap();
@@ -213,7 +213,7 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
 
         let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
         assert_eq!(error, expected.err().map(|message| (message, true)));
-        assert_eq!(notification.faults.text().as_deref(), expected.ok());
+        assert_eq!(notification.degradations.text().as_deref(), expected.ok());
         assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred), !cannot_wait);
         let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
         assert_eq!(reaches_bob, expected.is_ok());
@@ -253,7 +253,7 @@ async fn a_retry_offers_the_addresses_after_a_deferred_one_only_if_the_mail_cann
 }
 
 #[tokio::test]
-async fn greylisting_and_rate_limits_are_told_from_a_deferral_that_lasts() {
+async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throttled() {
     for (reply, expected) in [
         ("450 4.2.0 Greylisted", Progress::Throttled),
         ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled),

@@ -50,7 +50,7 @@ async fn every_error_reply_is_a_refusal_and_is_retried() {
 async fn quit_is_sent_after_a_refusal() {
     let server = Server::start(acting("MAIL", say("550 no"))).await;
     send(&server, settings()).await.unwrap_err();
-    assert_eq!(server.heard_all().await, ["EHLO mon.example.org", "MAIL FROM:<am@example.org>", "QUIT"]);
+    assert_eq!(server.received_until_quit().await, ["EHLO mon.example.org", "MAIL FROM:<am@example.org>", "QUIT"]);
 }
 
 #[tokio::test]
@@ -67,35 +67,35 @@ async fn a_connection_that_breaks_is_ambiguous_only_after_the_message() {
 }
 
 #[tokio::test]
-async fn a_message_is_handed_over_when_only_the_last_reply_is_missing() {
-    for (stage, is_handed_over) in [("RCPT", false), ("DATA", false), ("EOM", true)] {
+async fn body_sent_is_set_when_only_the_last_reply_is_missing() {
+    for (stage, is_body_sent) in [("RCPT", false), ("DATA", false), ("EOM", true)] {
         let server = Server::start(acting(stage, Act::Close)).await;
         let notification = notification("api");
         email(EmailConfig { smarthost: local(server.port.to_string()), ..settings() })
             .notify(&notification)
             .await
             .unwrap_err();
-        assert_eq!(notification.handed_over.is_set(), is_handed_over, "{stage}");
+        assert_eq!(notification.body_sent.is_set(), is_body_sent, "{stage}");
     }
 }
 
 #[tokio::test]
 async fn a_server_that_is_silent_at_first_is_given_up_after_five_minutes() {
-    let error = failure(acting("CONNECT", Act::Hush), settings()).await;
+    let error = failure(acting("CONNECT", Act::Hang), settings()).await;
     assert_eq!(error.message, "create SMTP client: no answer within 300 s");
     assert_eq!((error.progress, error.retry), (Progress::NotSent, true));
 }
 
 #[tokio::test]
 async fn a_server_that_is_silent_about_a_recipient_is_given_up_after_five_minutes() {
-    let error = failure(acting("RCPT", Act::Hush), settings()).await;
+    let error = failure(acting("RCPT", Act::Hang), settings()).await;
     assert_eq!(error.message, "send RCPT command: no answer within 300 s");
     assert_eq!(error.progress, Progress::NotSent);
 }
 
 #[tokio::test]
 async fn a_server_that_is_silent_about_the_message_gets_ten_minutes() {
-    let error = failure(acting("EOM", Act::Hush), settings()).await;
+    let error = failure(acting("EOM", Act::Hang), settings()).await;
     assert_eq!(error.message, "delivery failure: no answer within 600 s");
     assert_eq!((error.progress, error.retry), (Progress::Ambiguous, true));
 }
@@ -113,7 +113,7 @@ async fn a_server_that_does_not_speak_smtp_is_an_error() {
 }
 
 #[tokio::test]
-async fn nobody_listening_is_not_sent() {
+async fn a_failed_connect_is_reported_as_not_sent() {
     let server = Server::start(Script::default()).await;
     let config = EmailConfig { smarthost: local("1".into()), ..settings() };
     let error = send(&server, config).await.unwrap_err();
@@ -158,7 +158,7 @@ async fn a_server_without_starttls_is_refused_where_tls_is_required() {
 }
 
 #[tokio::test]
-async fn a_starttls_that_leads_to_nothing_is_retried() {
+async fn a_refused_starttls_or_failed_handshake_is_retried() {
     let config = EmailConfig { require_tls: Some(true), ..settings() };
     let script = |act| Script { extensions: vec!["STARTTLS"], ..acting("STARTTLS", act) };
 
@@ -190,7 +190,7 @@ async fn a_tls_config_that_cannot_be_used_is_permanent() {
 }
 
 #[tokio::test]
-async fn a_refused_password_is_told_from_other_refusals_and_is_not_printed() {
+async fn a_refused_password_is_reported_as_login_refused_and_is_not_printed() {
     for mechanism in ["AUTH PLAIN", "AUTH LOGIN", "AUTH CRAM-MD5"] {
         let script = Script {
             extensions: vec![mechanism],
@@ -225,7 +225,7 @@ async fn a_server_that_repeats_the_command_does_not_put_the_password_into_the_lo
 }
 
 #[tokio::test]
-async fn no_usable_mechanism_says_why() {
+async fn without_a_usable_mechanism_the_error_gives_the_reason() {
     let script = Script { extensions: vec!["AUTH CRAM-MD5 XOAUTH2"], ..Script::default() };
     let error = failure(script, EmailConfig { auth_username: "us".into(), ..settings() }).await;
     assert_eq!(error.message, "find auth mechanism: missing secret for CRAM-MD5 auth mechanism");
@@ -241,11 +241,11 @@ async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
 
     let error = send(&server, config).await.unwrap_err();
     assert_eq!(error.message, "LOGIN auth: unexpected server challenge");
-    assert_eq!(server.heard_all().await[1..], ["AUTH LOGIN", "*", "QUIT"]);
+    assert_eq!(server.received_until_quit().await[1..], ["AUTH LOGIN", "*", "QUIT"]);
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_templates_and_addresses_is_permanent_and_costs_no_connection() {
+async fn bad_templates_and_addresses_fail_permanently_before_connecting() {
     let config = settings();
     let cases = [
         (EmailConfig { from: "{{ nope }}".into(), ..config.clone() }, "execute 'from' template: "),

@@ -34,7 +34,7 @@ fn header<'t>(text: &'t str, name: &str) -> Option<&'t str> {
 }
 
 #[test]
-fn a_whole_mail() {
+fn a_mail_with_text_and_html_has_the_expected_bytes() {
     let config = EmailConfig { text: "{{ .CommonLabels.job }} is höt ".into(), ..settings() };
     let text = mail(&templates(), &config, "a<pi").text;
 
@@ -79,7 +79,7 @@ fn the_shipped_subject_is_used_when_none_is_configured() {
 }
 
 #[test]
-fn configured_headers_replace_ours() {
+fn configured_headers_replace_the_default_ones() {
     let headers = [("Message-Id", "<mine@x>"), ("To", "Team <{{ .CommonLabels.job }}@x.org>"), ("X-Job", "über")];
     let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let mail = mail(&templates(), &EmailConfig { headers, ..settings() }, "api");
@@ -115,7 +115,7 @@ fn a_mail_without_parts_is_still_multipart() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn nothing_that_a_template_prints_changes_the_form(job in "(?s)(.|[\r\n:.=-]){0,120}") {
+    fn no_template_output_changes_the_structure_of_a_mail(job in "(?s)(.|[\r\n:.=-]){0,120}") {
         let templates = templates();
         let value = "{{ .CommonLabels.job }}".to_owned();
         let headers = [("Subject".to_owned(), value.clone()), ("X-Job".to_owned(), value.clone())].into();

@@ -20,7 +20,7 @@ use crate::{
         random::Random,
     },
     integrations::{
-        HandedOver, Notification, Notifier as _, NotifyError, Reason, ReceiverData, services::email::EmailConfig,
+        BodySent, Notification, Notifier as _, NotifyError, Reason, ReceiverData, services::email::EmailConfig,
     },
     net::{
         http_client::{Dialer, TokenSource, tests::support::options},
@@ -92,9 +92,9 @@ fn notification(job: &str) -> Notification {
         is_new_incident: false,
         was_deferred: false,
         cannot_wait: false,
-        handed_over: HandedOver::default(),
+        body_sent: BodySent::default(),
         memory_budget: usize::MAX,
-        faults: Default::default(),
+        degradations: Default::default(),
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) enum Act {
     /// Closes the connection.
     Close,
     /// Keeps the connection open without replying, and pauses tokio's clock so that timeouts elapse at once.
-    Hush,
+    Hang,
 }
 
 pub(super) fn say(text: &str) -> Act {
@@ -76,13 +76,13 @@ impl Server {
     }
 
     /// Waits for QUIT, and returns the commands received until then.
-    pub(super) async fn heard_all(&self) -> Vec<String> {
-        let said_goodbye = async {
+    pub(super) async fn received_until_quit(&self) -> Vec<String> {
+        let has_quit = async {
             while !self.received().iter().any(|line| line == "QUIT") {
                 sleep(Duration::from_millis(2)).await;
             }
         };
-        timeout(Duration::from_secs(10), said_goodbye).await.expect("the client should say goodbye");
+        timeout(Duration::from_secs(10), has_quit).await.expect("the client should say goodbye");
         self.received()
     }
 
@@ -124,7 +124,7 @@ impl Session {
 
         loop {
             let line = read(&mut stream).await?;
-            self.hear(&line);
+            self.record(&line);
 
             let verb = line.split(' ').next().unwrap_or_default().to_ascii_uppercase();
             match verb.as_str() {
@@ -149,7 +149,7 @@ impl Session {
         }
     }
 
-    fn hear(&self, line: &str) {
+    fn record(&self, line: &str) {
         self.received.lock().unwrap().push(line.to_owned());
     }
 
@@ -164,7 +164,7 @@ impl Session {
             None => stream.write_all(format!("{usual}\r\n").as_bytes()).await?,
             Some((_, Act::Say(bytes))) => stream.write_all(bytes).await?,
             Some((_, Act::Close)) => return Err(io::ErrorKind::ConnectionAborted.into()),
-            Some((_, Act::Hush)) => {
+            Some((_, Act::Hang)) => {
                 tokio::time::pause();
                 std::future::pending::<()>().await;
             }
@@ -187,7 +187,7 @@ impl Session {
             let prompt = format!("334 {}", BASE64_STANDARD.encode(prompt));
             self.answer(stream, "PROMPT", &prompt).await?;
             let answer = read(stream).await?;
-            self.hear(&answer);
+            self.record(&answer);
             if answer == "*" {
                 return self.answer(stream, "*", "501 cancelled").await;
             }
@@ -206,7 +206,7 @@ impl Session {
 
             assert!(line.ends_with("\r\n"), "a line break must be CRLF: {line:?}");
             if line == ".\r\n" {
-                self.hear(&mail);
+                self.record(&mail);
                 return Ok(());
             }
             mail.push_str(line.strip_prefix('.').unwrap_or(&line));
