@@ -15,7 +15,7 @@ use super::{
     error::LineError,
     help::{page, suggest, tree::path},
     settings,
-    walk::Walk,
+    walk::ArgScanner,
 };
 
 /// Boolean flags that are true by default.
@@ -44,12 +44,12 @@ pub fn read(
         return Ok(Action::Print(text));
     }
 
-    let walk = Walk::along(&tree, &args);
-    let topic = walk.topic();
-    let hint = walk.hint();
-    let command_hint = walk.command_hint.clone();
+    let scanner = ArgScanner::scan(&tree, &args);
+    let topic = scanner.topic();
+    let hint = scanner.hint();
+    let command_hint = scanner.command_hint.clone();
 
-    let mut line = walk.finish().map_err(|error| error.with_hint(&hint))?;
+    let mut line = scanner.finish().map_err(|error| error.with_hint(&hint))?;
     if !line.asks_for_help {
         line.add_defaults(&load()?)?;
     }
@@ -71,7 +71,7 @@ pub fn read(
 pub fn topic(args: &[String]) -> String {
     let tree = tree();
     let args = crate::config::server_flags::expand_files(args.iter().cloned()).unwrap_or_else(|_| args.to_vec());
-    path(Walk::along(&tree, &args).topic()).to_owned()
+    path(ArgScanner::scan(&tree, &args).topic()).to_owned()
 }
 
 /// Builds clap's tree of commands, adjusted to amtool's flag syntax.
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn help_is_that_of_the_command_before_it() {
+    fn the_help_flag_shows_the_help_of_the_selected_command() {
         assert!(!cli(&["silence", "add", "--help"]).unwrap_err().contains("--require-comment"));
         assert!(cli(&["silence", "add", "-h"]).unwrap_err().contains("--comment"));
         assert!(cli(&["help", "silence", "add"]).unwrap_err().contains("--comment"));
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_like_no_command_gets_no_suggestion() {
+    fn a_word_that_resembles_no_command_gets_no_suggestion() {
         for line in
             ["alert DiskFull", "alert query list", "alert -- list", "alert add=", "silence cpu list", "why list"]
         {
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_letter_anywhere_in_a_command_or_flag_leads_back_to_it() {
+    fn one_wrong_letter_in_a_command_or_flag_suggests_the_right_name() {
         let random = Random::seeded(1);
         let spoilt = |name: &str| {
             let at = usize::try_from(random.next_u64() % name.len() as u64).unwrap();
@@ -424,7 +424,7 @@ mod tests {
         };
 
         let tree = tree();
-        let hint = |line: String| Walk::along(&tree, &shell_words(&line)).hint();
+        let hint = |line: String| ArgScanner::scan(&tree, &shell_words(&line)).hint();
         for command in leaves(&tree).filter(|command| command.get_name() != "migrate") {
             let path = path(command);
             let group = path.strip_suffix(command.get_name()).unwrap();

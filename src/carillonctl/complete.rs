@@ -8,7 +8,7 @@ use super::{
         page::{self, about},
         tree::{leaves, path},
     },
-    walk::{Walk, is_boolean},
+    walk::{ArgScanner, is_boolean},
 };
 
 /// The completion script for bash. It asks the program for candidates, so it stays valid when commands or flags change.
@@ -55,22 +55,22 @@ A flag or a file is wrong, a server does not answer, or a check fails. Standard 
 /// Returns the completions for the last of `args`, one per line. The shell filters them by what is typed already.
 pub fn candidates(tree: &clap::Command, args: &[String]) -> String {
     let (last, before) = args.split_last().map_or(("", &[][..]), |(last, before)| (last.as_str(), before));
-    let walk = Walk::along(tree, before);
+    let scanner = ArgScanner::scan(tree, before);
 
     let mut found = Vec::new();
-    if let Some(flag) = walk.open_flag {
+    if let Some(flag) = scanner.open_flag {
         found.extend(values(flag));
     } else if last.starts_with('-') {
-        let flags = walk.command.get_arguments().filter(|arg| !arg.is_hide_set());
+        let flags = scanner.command.get_arguments().filter(|arg| !arg.is_hide_set());
         for (name, switch) in flags.filter_map(|arg| Some((arg.get_long()?, is_boolean(arg)))) {
             found.push(format!("--{name}"));
             if switch && last.starts_with("--no") {
                 found.push(format!("--no-{name}"));
             }
         }
-    } else if walk.positionals == 0 {
-        found.extend(walk.command.get_subcommands().map(|command| command.get_name().to_owned()));
-        let choices = walk.command.get_positionals().next().map(values);
+    } else if scanner.positionals == 0 {
+        found.extend(scanner.command.get_subcommands().map(|command| command.get_name().to_owned()));
+        let choices = scanner.command.get_positionals().next().map(values);
         found.extend(choices.unwrap_or_default());
     }
 
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_names_all_commands() {
+    fn the_man_page_lists_subcommands_and_omits_the_help_flag() {
         let page = man_page(&tree());
         assert!(page.contains("\\fBsilence import\\fR") && !page.contains("\\-\\-help"));
     }

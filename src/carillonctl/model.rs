@@ -28,16 +28,16 @@ impl<T: DeserializeOwned> Item<T> {
 
 /// An RFC 3339 time that keeps the UTC offset with which the server sent it.
 #[derive(Clone, Copy, Debug)]
-pub struct When(pub DateTime<FixedOffset>);
+pub struct Timestamp(pub DateTime<FixedOffset>);
 
-impl<'de> Deserialize<'de> for When {
+impl<'de> Deserialize<'de> for Timestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        DateTime::parse_from_rfc3339(&text).map(When).map_err(serde::de::Error::custom)
+        DateTime::parse_from_rfc3339(&text).map(Timestamp).map_err(serde::de::Error::custom)
     }
 }
 
-impl When {
+impl Timestamp {
     /// Formats the time with a Go layout, such as `2006-01-02 15:04:05 MST`.
     pub fn format(self, layout: &str) -> String {
         Moment::from_offset(self.0).format(layout)
@@ -51,8 +51,8 @@ pub struct Alert {
     pub labels: BTreeMap<String, String>,
     #[serde(default)]
     pub annotations: BTreeMap<String, String>,
-    pub starts_at: When,
-    pub ends_at: When,
+    pub starts_at: Timestamp,
+    pub ends_at: Timestamp,
     #[serde(default, rename = "generatorURL")]
     pub generator_url: String,
     pub status: AlertStatus,
@@ -91,9 +91,9 @@ pub struct Silence {
     pub id: String,
     #[serde(default)]
     pub matchers: Vec<SilenceMatcher>,
-    pub starts_at: When,
-    pub ends_at: When,
-    pub updated_at: When,
+    pub starts_at: Timestamp,
+    pub ends_at: Timestamp,
+    pub updated_at: Timestamp,
     #[serde(default)]
     pub created_by: String,
     /// The user who last changed the silence; `update` says what the change was. Only Carillon sends these two fields,
@@ -217,10 +217,10 @@ mod tests {
 
     #[test]
     fn a_time_is_shown_in_the_zone_it_came_in() {
-        let when: When = serde_json::from_str("\"2026-11-24T10:00:00.123+02:00\"").unwrap();
+        let when: Timestamp = serde_json::from_str("\"2026-11-24T10:00:00.123+02:00\"").unwrap();
         assert_eq!(when.format("2006-01-02 15:04:05 MST"), "2026-11-24 10:00:00 +0200");
 
-        let when: When = serde_json::from_str("\"2026-11-24T10:00:00.000Z\"").unwrap();
+        let when: Timestamp = serde_json::from_str("\"2026-11-24T10:00:00.000Z\"").unwrap();
         assert_eq!(when.format("2006-01-02 15:04:05 MST"), "2026-11-24 10:00:00 UTC");
     }
 

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn pairs_are_equalities() {
+    fn pairs_accept_only_the_equals_operator_and_the_last_value_wins() {
         let pairs = |args: &[&str]| pairs(ParseMode::Fallback, &list(args)).map_err(|error| error.to_string());
         assert_eq!(pairs(&["a=1", "a=\"2 3\""]).unwrap()["a"], "2 3");
         assert_eq!(pairs(&["a=~1"]).unwrap_err(), "labels must be specified as key=value pairs");

@@ -18,14 +18,14 @@ use super::{
 /// # Errors
 /// The server rejects the request, or an integration failed.
 pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let order = json!({
+    let body = json!({
         "labels": parse::pairs(context.mode, &args.labels)?,
         "annotations": parse::pairs(context.mode, &args.annotation)?,
         "resolved": args.resolved,
         "dryRun": args.dry_run,
     });
     let name = args.name.as_deref().unwrap_or_default();
-    let report = context.server().await?.test_receiver(name, &order).await?;
+    let report = context.server().await?.test_receiver(name, &body).await?;
 
     let attempts = &report.value.attempts;
     if context.globals.output == Output::Json {
@@ -50,19 +50,23 @@ pub async fn test(args: &ReceiverTestArgs, context: &Context, out: &mut dyn Writ
 
 fn print_attempt(attempt: &TestAttempt, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
     let TestAttempt { integration, index, attempt: number, outcome, message, seconds } = attempt;
-    let place = format!("{integration}[{index}], attempt {number}");
+    let prefix = format!("{integration}[{index}], attempt {number}");
 
     match outcome.as_str() {
         "rehearsed" => {
             let indented: String = message.lines().map(|line| format!("  {line}\n")).collect();
-            writeln!(out, "{place}: {}\n{indented}", paint.good("would send"))?;
+            writeln!(out, "{prefix}: {}\n{indented}", paint.good("would send"))?;
         }
         "sent" if !message.is_empty() => {
-            writeln!(out, "{place}: {} after {seconds:.3} s, but not as configured: {message}", paint.warning("sent"))?;
+            writeln!(
+                out,
+                "{prefix}: {} after {seconds:.3} s, but not as configured: {message}",
+                paint.warning("sent")
+            )?;
         }
-        "sent" => writeln!(out, "{place}: {} after {seconds:.3} s", paint.good("sent"))?,
-        "failed" => writeln!(out, "{place}: {} after {seconds:.3} s: {message}", paint.bad("failed"))?,
-        other => writeln!(out, "{place}: {}: {message}", paint.warning(other))?,
+        "sent" => writeln!(out, "{prefix}: {} after {seconds:.3} s", paint.good("sent"))?,
+        "failed" => writeln!(out, "{prefix}: {} after {seconds:.3} s: {message}", paint.bad("failed"))?,
+        other => writeln!(out, "{prefix}: {}: {message}", paint.warning(other))?,
     }
     Ok(())
 }

@@ -83,7 +83,7 @@ const TEST_RECEIVER: Operation = Operation {
 };
 
 /// A query parameter: its name and its value.
-pub type Pair = (&'static str, String);
+pub type QueryParam = (&'static str, String);
 
 /// The filter parameters of a request for alerts.
 #[derive(Clone, Debug, Default)]
@@ -181,7 +181,7 @@ impl Server {
     }
 
     /// Moves the deadline to `limit` from now. Long-running commands call this before each batch of requests.
-    pub fn restart_time(&mut self, limit: Duration) {
+    pub fn reset_deadline(&mut self, limit: Duration) {
         self.deadline = self.clock.monotonic() + limit;
     }
 
@@ -228,7 +228,7 @@ impl Server {
     /// # Errors
     /// See [`ServerError`].
     pub async fn silences(&self, matchers: &[String]) -> Result<Vec<Item<Silence>>, ServerError> {
-        let query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.clone())).collect();
+        let query: Vec<QueryParam> = matchers.iter().map(|matcher| ("filter", matcher.clone())).collect();
         self.list(&GET_SILENCES, &query).await
     }
 
@@ -259,7 +259,7 @@ impl Server {
     ///
     /// # Errors
     /// No response arrives, or its body is incomplete.
-    pub async fn fetch(&self, path: &str, query: &[Pair]) -> Result<Response, ServerError> {
+    pub async fn fetch(&self, path: &str, query: &[QueryParam]) -> Result<Response, ServerError> {
         let pairs = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
         let shown = format!("{}{path}", self.shown);
 
@@ -272,7 +272,7 @@ impl Server {
     ///
     /// # Errors
     /// See [`ServerError`].
-    pub async fn own(&self, path: &str, query: &[Pair]) -> Result<String, ServerError> {
+    pub async fn fetch_text(&self, path: &str, query: &[QueryParam]) -> Result<String, ServerError> {
         let response = self.fetch(path, query).await?;
         let status = response.status;
         let text = String::from_utf8_lossy(&response.body);
@@ -290,9 +290,9 @@ impl Server {
     ///
     /// # Errors
     /// See [`ServerError`].
-    pub async fn test_receiver(&self, name: &str, order: &serde_json::Value) -> Result<Item<TestReport>, ServerError> {
+    pub async fn test_receiver(&self, name: &str, body: &serde_json::Value) -> Result<Item<TestReport>, ServerError> {
         let path = format!("/carillon/receivers/{}/test", escaped(name));
-        let answer = self.call(&TEST_RECEIVER, &path, &[], Some(order)).await?;
+        let answer = self.call(&TEST_RECEIVER, &path, &[], Some(body)).await?;
 
         let read = serde_json::from_slice::<Box<RawValue>>(&answer).and_then(Item::read);
         read.map_err(|why| ServerError::Unreadable { url: self.url(&path, &[]).1, why })
@@ -325,7 +325,7 @@ impl Server {
     async fn list<T: DeserializeOwned>(
         &self,
         operation: &Operation,
-        query: &[Pair],
+        query: &[QueryParam],
     ) -> Result<Vec<Item<T>>, ServerError> {
         let answer = self.call(operation, operation.path, query, None).await?;
         let read = serde_json::from_slice::<Vec<Box<RawValue>>>(&answer)
@@ -337,7 +337,7 @@ impl Server {
         &self,
         operation: &Operation,
         path: &str,
-        query: &[Pair],
+        query: &[QueryParam],
     ) -> Result<Item<T>, ServerError> {
         let answer = self.call(operation, path, query, None).await?;
         let read = serde_json::from_slice::<Box<RawValue>>(&answer).and_then(Item::read);
@@ -345,7 +345,7 @@ impl Server {
     }
 
     /// Returns the URL of `path` in API v2 twice: for the request, and with the password masked for messages.
-    fn url(&self, path: &str, query: &[Pair]) -> (String, String) {
+    fn url(&self, path: &str, query: &[QueryParam]) -> (String, String) {
         let mut rest = format!("/api/v2{path}");
         if !query.is_empty() {
             let pairs = form_urlencoded::Serializer::new(String::new()).extend_pairs(query).finish();
@@ -358,7 +358,7 @@ impl Server {
         &self,
         operation: &Operation,
         path: &str,
-        query: &[Pair],
+        query: &[QueryParam],
         body: Option<&serde_json::Value>,
     ) -> Result<Bytes, ServerError> {
         let (url, shown) = self.url(path, query);

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_file_counts_and_the_former_name_works() {
+    fn the_first_settings_file_wins_and_the_legacy_key_is_accepted() {
         let home = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| {
             let path = home.path().join(name);

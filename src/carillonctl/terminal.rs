@@ -96,18 +96,18 @@ fn char_width(c: char) -> usize {
 }
 
 /// Truncates `text` to `max_width` columns, ending it with an ellipsis if anything is cut off.
-pub fn cut(text: &str, room: usize) -> String {
-    if width(text) <= room {
+pub fn cut(text: &str, max_width: usize) -> String {
+    if width(text) <= max_width {
         return text.to_owned();
     }
-    if room == 0 {
+    if max_width == 0 {
         return String::new();
     }
 
     let mut used = 0;
     let start = text.chars().take_while(|c| {
         used += char_width(*c);
-        used < room
+        used < max_width
     });
     format!("{}…", start.collect::<String>().trim_end())
 }

@@ -8,10 +8,10 @@ use clap::ArgAction;
 use super::{error::LineError, help::suggest};
 
 /// The command whose arguments are Alertmanager's flags, and so are passed on unchecked.
-const LITERAL: &str = "migrate";
+const PASSTHROUGH_COMMAND: &str = "migrate";
 
 /// Scans the arguments from left to right, follows them down the tree of commands, and rewrites them for clap.
-pub struct Walk<'t> {
+pub struct ArgScanner<'t> {
     tree: &'t clap::Command,
     pub command: &'t clap::Command,
     /// The last command that the user typed. Unlike `command`, it is never an implicit default subcommand.
@@ -35,7 +35,7 @@ pub struct Walk<'t> {
     pub command_hint: Option<String>,
     asks_for_help: bool,
     /// Whether the command is `migrate`, whose remaining arguments are passed on unchecked.
-    is_literal: bool,
+    is_passthrough: bool,
 }
 
 /// A rewritten command line, ready for clap.
@@ -48,9 +48,9 @@ pub struct Line<'t> {
     pub asks_for_help: bool,
 }
 
-impl<'t> Walk<'t> {
-    pub fn along(tree: &'t clap::Command, args: &[String]) -> Self {
-        let mut walk = Walk {
+impl<'t> ArgScanner<'t> {
+    pub fn scan(tree: &'t clap::Command, args: &[String]) -> Self {
+        let mut scanner = ArgScanner {
             tree,
             command: tree,
             typed: tree,
@@ -64,30 +64,30 @@ impl<'t> Walk<'t> {
             flag_hint: None,
             command_hint: None,
             asks_for_help: false,
-            is_literal: false,
+            is_passthrough: false,
         };
 
         let mut args = args.iter();
         while let Some(arg) = args.next() {
-            if walk.is_literal && !matches!(arg.as_str(), "--" | "-h" | "--help") {
-                walk.words.extend(["--".to_owned(), arg.clone()]);
-                walk.words.extend(args.cloned());
+            if scanner.is_passthrough && !matches!(arg.as_str(), "--" | "-h" | "--help") {
+                scanner.words.extend(["--".to_owned(), arg.clone()]);
+                scanner.words.extend(args.cloned());
                 break;
             }
 
-            walk.step(arg);
-            if walk.command.get_name() == "help" {
-                walk.follow_topic(args.as_slice());
+            scanner.step(arg);
+            if scanner.command.get_name() == "help" {
+                scanner.follow_topic(args.as_slice());
             }
 
             // The remaining arguments are left for clap to check.
-            if arg == "--" || walk.asks_for_help {
-                walk.words.extend(args.cloned());
+            if arg == "--" || scanner.asks_for_help {
+                scanner.words.extend(args.cloned());
                 break;
             }
         }
 
-        walk
+        scanner
     }
 
     /// Sets `typed` to the command named by `words`, the arguments after `help`.
@@ -157,8 +157,8 @@ impl<'t> Walk<'t> {
 
         let (name, value) = long.split_once('=').map_or((long, None), |(name, value)| (name, Some(value)));
         let negated = name.strip_prefix("no-");
-        let found = self.find_or_descend(|walk| {
-            let by_name = |name: &str| walk.flag(|arg| arg.get_long() == Some(name));
+        let found = self.find_or_descend(|scanner| {
+            let by_name = |name: &str| scanner.flag(|arg| arg.get_long() == Some(name));
             let own = by_name(name).map(|arg| (arg, false));
             let negative = || negated.and_then(by_name).filter(|arg| is_boolean(arg)).map(|arg| (arg, true));
             own.or_else(negative)
@@ -186,7 +186,7 @@ impl<'t> Walk<'t> {
                 break;
             }
 
-            let flag = self.find_or_descend(|walk| walk.flag(|arg| arg.get_short() == Some(short)));
+            let flag = self.find_or_descend(|scanner| scanner.flag(|arg| arg.get_short() == Some(short)));
             let Some(flag) = flag else {
                 let hint = suggest::short_flag(self.tree, self.command, short, shorts);
                 self.report_unknown(format!("unknown short flag '-{short}'"), hint);
@@ -206,7 +206,7 @@ impl<'t> Walk<'t> {
     }
 
     fn command_or_positional(&mut self, arg: &str) {
-        let Some(command) = self.find_or_descend(|walk| walk.command.find_subcommand(arg)) else {
+        let Some(command) = self.find_or_descend(|scanner| scanner.command.find_subcommand(arg)) else {
             // After an unknown flag, `arg` may be that flag's value, so no command is suggested.
             if self.positionals == 0 && self.mistake.is_none() {
                 self.command_hint = suggest::command(self.typed, arg);
@@ -218,7 +218,7 @@ impl<'t> Walk<'t> {
 
         self.enter(command);
         self.typed = command;
-        self.is_literal = command.get_name() == LITERAL;
+        self.is_passthrough = command.get_name() == PASSTHROUGH_COMMAND;
         // The arguments after `help` name a command, and no default subcommand is added to them.
         self.asks_for_help = arg == "help";
     }
@@ -285,7 +285,7 @@ impl<'t> Walk<'t> {
             return Err(LineError::Wrong(mistake));
         }
 
-        let Walk { command, words, end_of_commands, given, asks_for_help, .. } = self;
+        let ArgScanner { command, words, end_of_commands, given, asks_for_help, .. } = self;
         Ok(Line { command, words, end_of_commands, given, from_settings: Vec::new(), asks_for_help })
     }
 }

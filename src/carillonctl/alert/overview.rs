@@ -115,25 +115,25 @@ impl Row {
 
     fn lines(&self, widths: &Widths, view: &View<'_>) -> Vec<String> {
         let mut first = String::new();
-        for (index, (cell, room)) in self.cells.iter().zip(widths.cells).enumerate() {
+        for (index, (cell, available)) in self.cells.iter().zip(widths.cells).enumerate() {
             let is_severity = index == 0;
             let shown = if is_severity { self.painted(cell, view.paint) } else { cell.clone() };
-            first += &padded(&shown, width(cell), room);
+            first += &padded(&shown, width(cell), available);
         }
 
-        let (indent, room) = match widths.labels {
-            Some(room) => (widths.of_cells(), room),
+        let (indent, available) = match widths.labels {
+            Some(available) => (widths.of_cells(), available),
             None => (INDENT, view.columns.saturating_sub(INDENT)),
         };
-        let mut labels = fill(&self.labels, room).into_iter();
+        let mut labels = fill(&self.labels, available).into_iter();
         if widths.labels.is_some() {
             let beside = labels.next().unwrap_or_default();
-            first += &padded(&beside, width(&beside), room);
+            first += &padded(&beside, width(&beside), available);
         }
 
         // A very long name has shifted the rest of its row.
-        let filled = self.cells.iter().zip(widths.cells).filter(|(_, room)| *room > 0);
-        let shift: usize = filled.map(|(cell, room)| width(cell).saturating_sub(room)).sum();
+        let filled = self.cells.iter().zip(widths.cells).filter(|(_, available)| *available > 0);
+        let shift: usize = filled.map(|(cell, available)| width(cell).saturating_sub(available)).sum();
         first += &cut(&self.summary, widths.summary.saturating_sub(shift));
 
         let below = labels.map(|line| " ".repeat(indent) + &line);
@@ -167,43 +167,43 @@ impl Widths {
         let summary = widest(&|row| width(&row.summary));
 
         let mut widths = Widths { cells, labels: None, summary: 0 };
-        let room = columns.saturating_sub(widths.of_cells());
-        let room_for_both = room.saturating_sub(GAP.len());
+        let available = columns.saturating_sub(widths.of_cells());
+        let available_for_both = available.saturating_sub(GAP.len());
 
         // If both do not fit, the summary gets two fifths.
-        let summary_beside = summary.min(room_for_both.saturating_sub(labels).max(room_for_both * 2 / 5));
-        let labels_beside = labels.min(room_for_both - summary_beside);
+        let summary_beside = summary.min(available_for_both.saturating_sub(labels).max(available_for_both * 2 / 5));
+        let labels_beside = labels.min(available_for_both - summary_beside);
         let labels_fit = labels_beside >= labels.min(LABELS_WIDTH_MIN).max(longest_label);
 
         if labels_fit && summary_beside >= summary.min(SUMMARY_WIDTH_MIN) {
             widths.labels = Some(labels_beside);
             widths.summary = summary_beside;
         } else {
-            widths.summary = summary.min(room);
+            widths.summary = summary.min(available);
         }
         widths
     }
 
     fn of_cells(&self) -> usize {
-        self.cells.iter().filter(|room| **room > 0).map(|room| room + GAP.len()).sum()
+        self.cells.iter().filter(|available| **available > 0).map(|available| available + GAP.len()).sum()
     }
 }
 
 /// Pads `text`, which is `used` columns wide, to `available` columns, and appends the gap. A column of width 0 gives an
 /// empty string.
-fn padded(text: &str, used: usize, room: usize) -> String {
-    if room == 0 {
+fn padded(text: &str, used: usize, available: usize) -> String {
+    if available == 0 {
         return String::new();
     }
-    format!("{text}{}{GAP}", " ".repeat(room.saturating_sub(used)))
+    format!("{text}{}{GAP}", " ".repeat(available.saturating_sub(used)))
 }
 
 /// Joins `words` into lines of at most `available` columns. A longer word gets a line of its own.
-fn fill(words: &[String], room: usize) -> Vec<String> {
+fn fill(words: &[String], available: usize) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for word in words {
         match lines.last_mut() {
-            Some(line) if width(line) + 1 + width(word) <= room => line.extend([" ", word]),
+            Some(line) if width(line) + 1 + width(word) <= available => line.extend([" ", word]),
             _ => lines.push(word.clone()),
         }
     }

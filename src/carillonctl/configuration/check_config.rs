@@ -168,15 +168,15 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
 
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
-    let mut found: Vec<Note> = grammar(&loaded).collect();
+    let mut found: Vec<Note> = loader_warnings(&loaded).collect();
     found.extend(lint::lint(&loaded.config, &places, cluster, clock.now()));
-    found.extend(absent(&loaded, &places, dir));
-    found.extend(endings(&loaded.config, &places));
+    found.extend(unusable_secret_files(&loaded, &places, dir));
+    found.extend(retired_services(&loaded.config, &places));
     found.extend(ports());
     found.extend(unread);
     found.extend(unmatched);
     if let Ok(templates) = &templates {
-        found.extend(template_check::faults(&loaded.config, templates, clock, &places).await);
+        found.extend(template_check::failing_templates(&loaded.config, templates, clock, &places).await);
     }
 
     found.retain(|note| !is_ignored(note, args));
@@ -217,11 +217,11 @@ fn is_within(path: &str, key: &str) -> bool {
 
 /// Returns the warnings from loading the file: about matchers that the classic and the UTF-8 parser read differently,
 /// and about `--config.extra-file`.
-fn grammar(loaded: &Loaded) -> impl Iterator<Item = Note> {
+fn loader_warnings(loaded: &Loaded) -> impl Iterator<Item = Note> {
     loaded.warnings.iter().map(|warning| Note { kind: Some(Kind::Ambiguous), what: warning.clone(), ..Note::default() })
 }
 
-fn absent(loaded: &Loaded, places: &[Place], dir: &Path) -> Vec<Note> {
+fn unusable_secret_files(loaded: &Loaded, places: &[Place], dir: &Path) -> Vec<Note> {
     let note = |unusable: &config::secret_files::Unusable<'_>| {
         let allowed = "integrations that need this file will fail".to_owned();
         let note = Note { kind: Some(Kind::AbsentFile), allowed, ..Note::default() };
@@ -236,7 +236,7 @@ fn absent(loaded: &Loaded, places: &[Place], dir: &Path) -> Vec<Note> {
     loaded.secret_files.unusable_from(dir).iter().take(config::secret_files::LISTED_MAX).map(note).collect()
 }
 
-fn endings(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
+fn retired_services(config: &Config, places: &[Place]) -> impl Iterator<Item = Note> {
     let lines = LazyCell::new(|| lines_by_path(places));
     config::ending_services(config).into_iter().map(move |(path, advice)| Note {
         kind: Some(Kind::RetiredService),

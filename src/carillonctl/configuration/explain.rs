@@ -263,7 +263,7 @@ receivers:
     }
 
     #[test]
-    fn words_are_whole() {
+    fn has_word_matches_only_whole_words() {
         assert!(has_word("at most one of token & token_file", "token"));
         assert!(!has_word("bearer_token_file is", "token"));
         assert_eq!(distance("intervall", "interval"), 1);

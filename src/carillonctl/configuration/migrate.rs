@@ -28,7 +28,7 @@ use crate::{
     template::Templates,
 };
 
-const WAY_BACK: &str = "rollback";
+const ROLLBACK: &str = "rollback";
 const TEMPLATE: &str = "a template will fail";
 const SAME: &str = "as in Alertmanager";
 
@@ -148,7 +148,7 @@ fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError
     }
 
     let delay = report.start_delay_advice.as_ref().map(|advice| format!(", but with {advice}")).unwrap_or_default();
-    let first = if report.mentions(WAY_BACK) { "first remove what is named above, then " } else { "" };
+    let first = if report.mentions(ROLLBACK) { "first remove what is named above, then " } else { "" };
     writeln!(out, "\nStop Alertmanager, then start carillon with the same flags{delay}.")?;
     writeln!(out, "For a rollback, {first}follow \"Going back\" in docs/migrate.md.")?;
     Ok(())
@@ -193,12 +193,12 @@ impl Report {
     fn print(&mut self, out: &mut dyn Write) -> Result<(), CtlError> {
         let paint = Paint::of_output();
         for Finding { severity, about, text } in &self.findings[self.printed..] {
-            let mark = match severity {
+            let status_word = match severity {
                 Severity::Good => paint.good("ok  "),
                 Severity::Note => paint.warning("note"),
                 Severity::Bad => paint.bad("BAD "),
             };
-            writeln!(out, "  {mark}  {about}: {text}")?;
+            writeln!(out, "  {status_word}  {about}: {text}")?;
         }
 
         self.printed = self.findings.len();
@@ -236,7 +236,7 @@ impl Report {
     fn flag(&mut self, flag: &ShownFlag) {
         let about = format!("--{}={}", flag.name, flag.value);
         if OWN_FLAGS.contains(&flag.name) {
-            return self.add(Severity::Note, WAY_BACK, format!("Alertmanager does not know --{}", flag.name));
+            return self.add(Severity::Note, ROLLBACK, format!("Alertmanager does not know --{}", flag.name));
         }
 
         if flag.value.is_empty() {
@@ -272,7 +272,7 @@ impl Report {
         let loaded = node.api.config.load_full();
         self.configuration(&loaded, options);
         if let Ok(templates) = Templates::load(&loaded.config.templates) {
-            for note in template_check::faults(&loaded.config, &templates.into(), &self.clock, &[]).await {
+            for note in template_check::failing_templates(&loaded.config, &templates.into(), &self.clock, &[]).await {
                 self.add(Severity::Note, TEMPLATE, format!("{}: {} ({})", note.path, note.what, note.allowed));
             }
         }
@@ -361,11 +361,11 @@ impl Report {
     fn sections(&mut self, loaded: &Loaded, options: &Options) {
         let config = &loaded.config;
         if let Some(text) = loaded.refused_by_alertmanager.clone() {
-            self.add(Severity::Note, WAY_BACK, text);
+            self.add(Severity::Note, ROLLBACK, text);
         }
         let source = config::read(&options.config_file).unwrap_or_default();
         for note in own_functions::notes(loaded, &places(&source)) {
-            self.add(Severity::Note, WAY_BACK, format!("{}: {}", note.path, note.what));
+            self.add(Severity::Note, ROLLBACK, format!("{}: {}", note.path, note.what));
         }
 
         if config.tracing.is_some() {
@@ -551,7 +551,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stops_the_start_is_bad_and_a_port_in_use_is_not() {
+    fn startup_errors_are_reported_as_bad_except_for_a_port_in_use() {
         let dir = tempfile::tempdir().unwrap();
         let path = |name: &str| dir.path().join(name).display().to_string();
         fs::write(path("am.yml"), "route: {receiver: r}\nreceivers: [{name: r}]\n").unwrap();
@@ -668,7 +668,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_back_names_every_flag_that_the_manual_marks_as_our_own() {
+    fn the_flags_that_block_a_rollback_are_those_that_the_manual_marks() {
         let rows = include_str!("../../../docs/flags.md").lines().filter_map(|row| row.strip_prefix("| `--"));
         let marked: Vec<&str> = rows.filter_map(|row| Some(row.split_once("` **+**")?.0)).collect();
         assert_eq!(marked, OWN_FLAGS);

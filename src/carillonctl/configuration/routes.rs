@@ -260,7 +260,7 @@ Routing tree:
     }
 
     #[test]
-    fn labels_are_pairs() {
+    fn labels_accept_only_the_equals_operator_and_drop_empty_values() {
         let parsed = |args: &[&str]| {
             labels(&args.iter().map(|arg| (*arg).to_owned()).collect::<Vec<_>>(), ParseMode::Fallback)
                 .map(|labels| labels.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>())

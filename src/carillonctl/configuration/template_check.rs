@@ -27,7 +27,12 @@ use crate::{
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns one note for each integration with a template that fails for the sample alert.
-pub async fn faults(config: &Config, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
+pub async fn failing_templates(
+    config: &Config,
+    templates: &Arc<Templates>,
+    clock: &Clock,
+    places: &[Place],
+) -> Vec<Note> {
     let lines = LazyLock::new(|| lines_by_path(places));
     let mut first_routes = HashMap::new();
     for route in config.route.all_routes() {

@@ -9,7 +9,7 @@ pub const ALERTMANAGER: &str = "alertmanager";
 
 /// The URL of a node, and its report or the reason why there is none.
 #[derive(Debug)]
-pub struct Asked {
+pub struct NodeResponse {
     pub url: String,
     pub answer: Result<Node, Failure>,
 }

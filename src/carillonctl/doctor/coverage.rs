@@ -4,15 +4,15 @@
 //! restarts, and a receiver's outage must not stop them.
 
 use super::{
-    answers::{ALERTMANAGER, Asked},
+    answers::{ALERTMANAGER, NodeResponse},
     examine::named,
 };
 
 /// Returns a warning for each failing or degraded delivery, for each check that a node does not support, and for a
 /// single node without a cluster.
-pub(super) fn warnings(asked: &[Asked]) -> Vec<String> {
+pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
     let mut warnings = Vec::new();
-    for Asked { url, answer } in asked {
+    for NodeResponse { url, answer } in asked {
         let Ok(node) = answer else { continue };
         let name = named(url, node);
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::answers::{ALERTMANAGER, Asked, Delivery, Failure, Member, Node};
+use super::answers::{ALERTMANAGER, Delivery, Failure, Member, Node, NodeResponse};
 use crate::config::secret_files;
 
 /// The largest tolerated clock offset between two nodes, in milliseconds. A larger one makes times in logs and
@@ -23,8 +23,8 @@ pub(in crate::carillonctl) struct Problem {
 }
 
 /// Returns all problems, in the order in which they should be solved.
-pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
-    let mut found = Found::default();
+pub(in crate::carillonctl) fn problems(asked: &[NodeResponse]) -> Vec<Problem> {
+    let mut found = Problems::default();
     found.unreachable(asked);
 
     let nodes: Vec<(&str, &Node)> =
@@ -52,9 +52,9 @@ pub(in crate::carillonctl) fn problems(asked: &[Asked]) -> Vec<Problem> {
 }
 
 #[derive(Default)]
-struct Found(Vec<Problem>);
+struct Problems(Vec<Problem>);
 
-impl Found {
+impl Problems {
     fn add(&mut self, what: impl Into<String>, advice: impl Into<String>) {
         let problem = Problem { what: what.into(), advice: advice.into() };
         if !self.0.contains(&problem) {
@@ -62,8 +62,8 @@ impl Found {
         }
     }
 
-    fn unreachable(&mut self, asked: &[Asked]) {
-        for Asked { url, answer } in asked {
+    fn unreachable(&mut self, asked: &[NodeResponse]) {
+        for NodeResponse { url, answer } in asked {
             match answer {
                 Ok(_) => {}
                 Err(Failure::NeedsLogin(_)) => self.add(
@@ -177,7 +177,7 @@ impl Found {
         let all: BTreeSet<&str> =
             clustered().flat_map(|(_, node)| node.members.iter().map(|member| member.name.as_str())).collect();
         let has_alertmanager = clustered().any(|(_, node)| node.program == ALERTMANAGER);
-        let sealed =
+        let secret_advice =
             if has_alertmanager { " Alertmanager cannot join nodes that have a --cluster.secret-file." } else { "" };
 
         for (_, node) in clustered() {
@@ -186,7 +186,7 @@ impl Found {
                     format!("{} does not know {name}", node.name),
                     format!(
                         "Give {} a --cluster.peer with the address of {name}, and check that both have the same \
-                         --cluster.secret-file, --cluster.label and --cluster.tls-config.{sealed}",
+                         --cluster.secret-file, --cluster.label and --cluster.tls-config.{secret_advice}",
                         node.name
                     ),
                 );
@@ -384,7 +384,7 @@ mod tests {
     }
 
     /// Returns the responses of three healthy nodes.
-    fn cluster() -> Vec<Asked> {
+    fn cluster() -> Vec<NodeResponse> {
         let names = ["a", "b", "c"];
         names
             .iter()
@@ -399,18 +399,18 @@ mod tests {
                     members,
                     ..Node::default()
                 };
-                Asked { url: format!("http://{own}"), answer: Ok(node) }
+                NodeResponse { url: format!("http://{own}"), answer: Ok(node) }
             })
             .collect()
     }
 
-    fn problems_after(change: impl FnOnce(&mut Vec<Asked>)) -> Vec<String> {
+    fn problems_after(change: impl FnOnce(&mut Vec<NodeResponse>)) -> Vec<String> {
         let mut asked = cluster();
         change(&mut asked);
         problems(&asked).into_iter().map(|problem| problem.what).collect()
     }
 
-    fn node(asked: &mut [Asked], index: usize) -> &mut Node {
+    fn node(asked: &mut [NodeResponse], index: usize) -> &mut Node {
         asked[index].answer.as_mut().unwrap()
     }
 
@@ -423,7 +423,7 @@ mod tests {
     fn a_node_without_a_cluster_is_a_problem_only_beside_others() {
         let alone = |url: &str| {
             let node = Node { status: "disabled".to_owned(), ..Node::default() };
-            Asked { url: url.to_owned(), answer: Ok(node) }
+            NodeResponse { url: url.to_owned(), answer: Ok(node) }
         };
 
         assert_eq!(problems(&[alone("a")]), []);
@@ -496,14 +496,14 @@ mod tests {
         assert_eq!(
             problems_after(|asked| {
                 let again = node(asked, 0).clone();
-                asked.push(Asked { url: "http://lb".to_owned(), answer: Ok(again) });
+                asked.push(NodeResponse { url: "http://lb".to_owned(), answer: Ok(again) });
             }),
             ["http://a and http://lb are one node, a"]
         );
     }
 
     #[test]
-    fn only_the_status_tells_that_a_login_is_needed() {
+    fn only_the_http_statuses_401_and_403_are_reported_as_needing_a_login() {
         let after_status = |status| {
             let body = ": the upstream answered 401".to_owned();
             let error = ServerError::Refused { what: "no".to_owned(), asked: String::new(), status, body };
@@ -530,11 +530,11 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_answers_is_not_to_be_restarted() {
+    fn a_restart_is_advised_only_for_a_down_node_that_does_not_answer() {
         let mut asked = cluster();
         node(&mut asked, 0).members[1].state = "down".to_owned();
 
-        let advice = |asked: &[Asked]| problems(asked)[0].advice.clone();
+        let advice = |asked: &[NodeResponse]| problems(asked)[0].advice.clone();
         assert!(advice(&asked).starts_with("b is up"), "{}", advice(&asked));
 
         asked.remove(1);

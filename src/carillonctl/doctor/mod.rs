@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use self::answers::{ALERTMANAGER, Asked, CARILLON, Delivery, Member, Node};
+use self::answers::{ALERTMANAGER, CARILLON, Delivery, Member, Node, NodeResponse};
 use super::{
     args::{DoctorArgs, Output},
     context::Context,
@@ -47,7 +47,7 @@ pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> R
     if problems.is_empty() { Ok(()) } else { Err(CtlError::AlreadyPrinted) }
 }
 
-async fn ask(server: &Server, receiver: Option<&str>) -> Asked {
+async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
     let url = server.shown().to_owned();
     let mut answer = match server.status().await {
         Ok(status) => Ok(node(&status.value, server.metrics().await.unwrap_or_default())),
@@ -57,7 +57,7 @@ async fn ask(server: &Server, receiver: Option<&str>) -> Asked {
     if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
         node.deliveries = deliver(server, receiver, &node.name).await;
     }
-    Asked { url, answer }
+    NodeResponse { url, answer }
 }
 
 /// Has the node behind `server` send a test notification to `receiver`, and then resolve it. Returns the result for
@@ -66,8 +66,8 @@ async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
     let node = if node.is_empty() { server.shown() } else { node };
     let test = async |resolved: bool| {
         let summary = format!("Test of the receiver {receiver:?} from the node {node}: nothing is wrong");
-        let order = json!({ "labels": { "node": node }, "annotations": { "summary": summary }, "resolved": resolved });
-        server.test_receiver(receiver, &order).await.map(|report| report.value.attempts)
+        let body = json!({ "labels": { "node": node }, "annotations": { "summary": summary }, "resolved": resolved });
+        server.test_receiver(receiver, &body).await.map(|report| report.value.attempts)
     };
     let not_run = |why: &str| vec![Delivery { integration: String::new(), error: Some(why.to_owned()), fault: None }];
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, io::Write};
 use serde_json::json;
 
 use super::{
-    answers::{ALERTMANAGER, Asked, CARILLON, Member, Node},
+    answers::{ALERTMANAGER, CARILLON, Member, Node, NodeResponse},
     coverage,
     examine::Problem,
 };
@@ -17,7 +17,7 @@ use crate::carillonctl::{
 
 const SCOPE: &str = "This covers the nodes, their connections and their files. Only --receiver tries a delivery.";
 
-pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
+pub(super) fn json(asked: &[NodeResponse], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
     let nodes: Vec<_> = asked
         .iter()
         .map(|asked| match &asked.answer {
@@ -29,7 +29,7 @@ pub(super) fn json(asked: &[Asked], problems: &[Problem], out: &mut dyn Write) -
 }
 
 pub(super) fn text(
-    asked: &[Asked],
+    asked: &[NodeResponse],
     problems: &[Problem],
     details: bool,
     paint: Paint,
@@ -111,7 +111,7 @@ fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &m
 struct Names<'a>(Vec<(&'a str, String)>);
 
 impl<'a> Names<'a> {
-    fn of(asked: &'a [Asked]) -> Self {
+    fn of(asked: &'a [NodeResponse]) -> Self {
         let nodes = asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
         let names: BTreeSet<&str> = nodes.flat_map(|node| &node.members).map(|member| member.name.as_str()).collect();
 
@@ -125,7 +125,7 @@ impl<'a> Names<'a> {
         self.0.iter().fold(text.to_owned(), |text, (name, short)| text.replace(name, short))
     }
 
-    fn shortened(&self, asked: &Asked) -> Asked {
+    fn shortened(&self, asked: &NodeResponse) -> NodeResponse {
         let mut answer = asked.answer.clone();
         if let Ok(node) = &mut answer {
             node.name = self.shorten(&node.name);
@@ -133,15 +133,15 @@ impl<'a> Names<'a> {
                 member.name = self.shorten(&member.name);
             }
         }
-        Asked { url: asked.url.clone(), answer }
+        NodeResponse { url: asked.url.clone(), answer }
     }
 }
 
-fn nodes(asked: &[Asked]) -> String {
+fn nodes(asked: &[NodeResponse]) -> String {
     let mut table = Table::default();
     table.row(["Node", "URL", "State", "Position", "Members", "Version", "Config"]);
 
-    for Asked { url, answer } in asked {
+    for NodeResponse { url, answer } in asked {
         let Ok(node) = answer else {
             table.row(["?", url, "no answer", "", "", "", ""]);
             continue;
@@ -263,8 +263,14 @@ mod tests {
 
     fn printed(node: Node) -> String {
         let mut out = Vec::new();
-        text(&[Asked { url: "http://a".to_owned(), answer: Ok(node) }], &[], false, Paint::of_output(), &mut out)
-            .unwrap();
+        text(
+            &[NodeResponse { url: "http://a".to_owned(), answer: Ok(node) }],
+            &[],
+            false,
+            Paint::of_output(),
+            &mut out,
+        )
+        .unwrap();
         String::from_utf8(out).unwrap()
     }
 

@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use super::{
-    fleet::{Fleet, Visited},
+    fleet::{DrillNodes, Visited},
     live::Live,
     record::{PROBE, RESEND, Record, Silence, State, alert_name},
     run::Run,
@@ -29,7 +29,7 @@ const OWN_PAUSE_MAX: Duration = Duration::from_secs(5);
 pub struct Drill<'a> {
     pub run: &'a Run,
     pub record: Record,
-    pub fleet: Fleet<'a>,
+    pub nodes: DrillNodes<'a>,
     pub script: Script,
     /// The URL of the drill's listener, which the nodes' webhook must point to.
     pub webhook: String,
@@ -53,11 +53,11 @@ impl Drill<'_> {
     /// # Errors
     /// It is not certain that the drill's alerts would reach only the drill's webhook.
     pub async fn check_nodes(&mut self) -> Result<(), CtlError> {
-        self.fleet.visit_all(&[], None, &self.record);
+        self.nodes.visit_all(&[], None, &self.record);
 
         let mut visits = BTreeMap::new();
-        while self.fleet.is_busy() {
-            if let Some(visited) = self.fleet.next(&mut self.record).await? {
+        while self.nodes.is_busy() {
+            if let Some(visited) = self.nodes.next(&mut self.record).await? {
                 visits.insert(visited.index, visited.answer);
             }
         }
@@ -68,7 +68,7 @@ impl Drill<'_> {
             let answer = match answer {
                 Ok(answer) => answer,
                 // A DNS cache may still list a pod that is gone.
-                Err(ServerError::NoAnswer { .. }) if self.fleet.is_from_dns(index) && is_any_answering => continue,
+                Err(ServerError::NoAnswer { .. }) if self.nodes.is_from_dns(index) && is_any_answering => continue,
                 Err(ServerError::Refused { status: status @ (401 | 403), .. }) => {
                     let node = self.record.nodes[index].label();
                     return Err(CtlError::Text(format!(
@@ -138,7 +138,7 @@ impl Drill<'_> {
                     }
                     self.step(now);
                 }
-                next = self.fleet.next(&mut self.record) => match next {
+                next = self.nodes.next(&mut self.record) => match next {
                     Ok(Some(visited)) => self.on_visit(visited),
                     Ok(None) => {}
                     Err(error) => self.give_up(error.to_string()),
@@ -150,10 +150,10 @@ impl Drill<'_> {
 
     fn step(&mut self, now: Duration) {
         let due = self.script.step(&mut self.record, now);
-        let errand = self.script.errand(&self.record, now);
+        let silence_action = self.script.silence_action(&self.record, now);
 
-        self.fleet.visit_all(&due, errand, &self.record);
-        self.fleet.look_up_names();
+        self.nodes.visit_all(&due, silence_action, &self.record);
+        self.nodes.look_up_names();
         self.live.update(&self.record, self.script.phase(), now);
     }
 
@@ -187,7 +187,7 @@ impl Drill<'_> {
     }
 
     fn on_visit(&mut self, visited: Visited) {
-        let Answer { check, post, muted, errand, .. } = match visited.answer {
+        let Answer { check, post, muted, silence_action, .. } = match visited.answer {
             Ok(answer) => answer,
             Err(error) => {
                 self.troubles.last_post_error = Some(error.to_string());
@@ -217,13 +217,13 @@ impl Drill<'_> {
             let node = self.record.nodes[visited.index].label();
             self.give_up(format!("on {node}, another silence or an inhibition mutes {}", alert_name(number)));
         }
-        if let Some(errand) = errand {
-            self.on_errand(errand);
+        if let Some(silence_action) = silence_action {
+            self.on_silence_action(silence_action);
         }
     }
 
-    fn on_errand(&mut self, errand: Result<Silence, ServerError>) {
-        match (errand, &self.record.silence) {
+    fn on_silence_action(&mut self, silence_action: Result<Silence, ServerError>) {
+        match (silence_action, &self.record.silence) {
             (Ok(silence), Some(earlier)) => self.record.silence = Some(Silence { made: earlier.made, ..silence }),
             (Ok(silence), None) => self.record.silence = Some(silence),
             (Err(error @ ServerError::Refused { status: 400..=403, .. }), None) => {

@@ -13,8 +13,8 @@ use url::Url;
 use super::{
     record::{Node, Record},
     run::Run,
-    script::Errand,
-    visit::{Answer, Link, Order, Visit},
+    script::SilenceAction,
+    visit::{Answer, NodeClient, Visit, VisitPlan},
 };
 use crate::{
     base::host_port::is_no_such_host,
@@ -57,7 +57,7 @@ struct Name {
 struct Slot {
     server: Server,
     /// The node's client. `None` while a visit is in flight, which owns the client.
-    link: Option<Link>,
+    client: Option<NodeClient>,
     /// The numbers of the alerts that the next visit posts.
     pending: BTreeSet<u32>,
     is_from_dns: bool,
@@ -65,18 +65,18 @@ struct Slot {
 }
 
 /// The nodes of a drill, with the requests and DNS lookups that are in flight.
-pub struct Fleet<'a> {
+pub struct DrillNodes<'a> {
     run: &'a Run,
     context: &'a Context,
     names: Vec<Name>,
     slots: Vec<Slot>,
     running: FuturesUnordered<LocalBoxFuture<'a, Finished>>,
     /// The number of silence actions assigned so far. It is used to rotate them among the nodes.
-    errands: usize,
-    is_errand_out: bool,
+    silence_action_count: usize,
+    is_silence_action_in_flight: bool,
 }
 
-impl<'a> Fleet<'a> {
+impl<'a> DrillNodes<'a> {
     /// Adds a node to `record` for each plain URL, and for each current address of a `dns+` URL.
     pub async fn new(
         urls: &[String],
@@ -84,14 +84,14 @@ impl<'a> Fleet<'a> {
         run: &'a Run,
         context: &'a Context,
     ) -> Result<Self, CtlError> {
-        let mut fleet = Fleet {
+        let mut nodes = DrillNodes {
             run,
             context,
             names: Vec::new(),
             slots: Vec::new(),
             running: FuturesUnordered::new(),
-            errands: 0,
-            is_errand_out: false,
+            silence_action_count: 0,
+            is_silence_action_in_flight: false,
         };
 
         for text in urls {
@@ -103,11 +103,11 @@ impl<'a> Fleet<'a> {
             let host = Url::parse(url).ok().and_then(|url| url.domain().map(str::to_owned));
 
             match host {
-                Some(host) if text.starts_with(FOLLOW) => fleet.follow(url, host, record).await?,
-                _ => fleet.add(server, false, record),
+                Some(host) if text.starts_with(FOLLOW) => nodes.follow(url, host, record).await?,
+                _ => nodes.add(server, false, record),
             }
         }
-        Ok(fleet)
+        Ok(nodes)
     }
 
     async fn follow(&mut self, url: &str, host: String, record: &mut Record) -> Result<(), CtlError> {
@@ -124,8 +124,8 @@ impl<'a> Fleet<'a> {
         let address = Url::parse(&url).ok().and_then(|url| url.host_str()?.trim_matches(['[', ']']).parse().ok());
         record.nodes.push(Node { url, addresses: Vec::from_iter(address), ..Node::default() });
 
-        let link = Link::new(self.slots.len(), server.clone());
-        self.slots.push(Slot { server, link: Some(link), pending: BTreeSet::new(), is_from_dns, is_listed: true });
+        let client = NodeClient::new(self.slots.len(), server.clone());
+        self.slots.push(Slot { server, client: Some(client), pending: BTreeSet::new(), is_from_dns, is_listed: true });
     }
 
     /// Applies a DNS result for `self.names[name]`: adds a node for each new address, and marks the nodes that are not
@@ -161,10 +161,11 @@ impl<'a> Fleet<'a> {
 
     /// Starts the requests of one step: posts the `due` alerts to each node, and gives `silence_action` to one node. A
     /// node whose previous requests are still in flight gets the alerts at a later step.
-    pub fn visit_all(&mut self, due: &[u32], errand: Option<Errand>, record: &Record) {
+    pub fn visit_all(&mut self, due: &[u32], silence_action: Option<SilenceAction>, record: &Record) {
         let now = self.run.now();
         let silence = record.silence.as_ref().filter(|silence| now < silence.until);
-        let mut errand = errand.and_then(|errand| Some((self.take_turn(record)?, errand)));
+        let mut silence_action =
+            silence_action.and_then(|silence_action| Some((self.take_turn(record)?, silence_action)));
 
         for (index, (slot, node)) in self.slots.iter_mut().zip(&record.nodes).enumerate() {
             // A pod leaves DNS before it stops. Once it has stopped, its address may be reused by an unrelated pod.
@@ -173,19 +174,21 @@ impl<'a> Fleet<'a> {
             }
 
             slot.pending.extend(due);
-            let Some(link) = slot.link.take() else { continue };
+            let Some(client) = slot.client.take() else { continue };
 
             let alerts = std::mem::take(&mut slot.pending).into_iter().filter_map(|number| {
                 let alert = record.alerts.get(&number)?;
                 Some((number, alert.state(), self.run.alert(number, alert, now)))
             });
-            let order = Order {
+            let plan = VisitPlan {
                 alerts: alerts.collect(),
                 silence: silence.map(|silence| silence.id.clone()),
-                errand: errand.take_if(|(chosen, _)| *chosen == index).map(|(_, errand)| errand),
+                silence_action: silence_action
+                    .take_if(|(chosen, _)| *chosen == index)
+                    .map(|(_, silence_action)| silence_action),
             };
 
-            let visit = link.visit(order, self.run, self.context);
+            let visit = client.visit(plan, self.run, self.context);
             self.running.push(visit.map(|visit| Finished::Visit(Box::new(visit))).boxed_local());
         }
     }
@@ -195,17 +198,17 @@ impl<'a> Fleet<'a> {
     fn take_turn(&mut self, record: &Record) -> Option<usize> {
         let is_fit = |index: &usize| {
             let node = &record.nodes[*index];
-            self.slots[*index].link.is_some() && node.is_answering && !node.lacks_silence()
+            self.slots[*index].client.is_some() && node.is_answering && !node.lacks_silence()
         };
         // The first node is usually the one that notifies, so the last one creates the silence.
         let fit: Vec<usize> = (0..self.slots.len()).rev().filter(is_fit).collect();
-        if self.is_errand_out || fit.is_empty() {
+        if self.is_silence_action_in_flight || fit.is_empty() {
             return None;
         }
 
-        let chosen = fit[self.errands % fit.len()];
-        self.errands += 1;
-        self.is_errand_out = true;
+        let chosen = fit[self.silence_action_count % fit.len()];
+        self.silence_action_count += 1;
+        self.is_silence_action_in_flight = true;
         Some(chosen)
     }
 
@@ -235,9 +238,9 @@ impl<'a> Fleet<'a> {
 
     fn finish(&mut self, visit: Visit, record: &mut Record) -> Visited {
         let now = self.run.now();
-        let index = visit.link.index;
-        self.slots[index].link = Some(visit.link);
-        self.is_errand_out &= !visit.had_errand;
+        let index = visit.client.index;
+        self.slots[index].client = Some(visit.client);
+        self.is_silence_action_in_flight &= !visit.had_silence_action;
 
         let node = &mut record.nodes[index];
         if visit.answer.is_err() || now > visit.began + SLOW_VISIT {

@@ -22,7 +22,7 @@ const REMEDY: &str = "Their retries raise your alert about failing notifications
 
 /// Silences the drill's alerts if a notification can still come, and warns of what remains on the nodes. `servers` are
 /// tried in turn.
-pub async fn settle(run: &Run, record: &Record, servers: Vec<Server>) {
+pub async fn clean_up(run: &Run, record: &Record, servers: Vec<Server>) {
     if record.has_unended_alerts() {
         terminal::warn(&format!(
             "no node has accepted the end of some alerts. They expire within {}.",
@@ -70,7 +70,7 @@ async fn silence(run: &Run, servers: Vec<Server>) -> Result<String, String> {
 
     let mut last_error: Option<ServerError> = None;
     for mut server in servers {
-        server.restart_time(NODE_TIME_MAX);
+        server.reset_deadline(NODE_TIME_MAX);
         match server.post_silence(&body).await {
             Ok(id) => return Ok(id),
             Err(error) => last_error = Some(error),
@@ -87,7 +87,7 @@ mod tests {
     };
 
     #[test]
-    fn an_alert_without_a_notification_is_settled_only_by_an_end_before_its_flush() {
+    fn an_unnotified_alert_may_still_notify_unless_it_ended_before_its_flush() {
         let second = Duration::from_secs;
         let record = Record::new(Timers { firing: second(5), ..Timers::NONE }, second(45));
         let ended = |accepted: Option<u64>| Some(Change { accepted: accepted.map(second), ..Change::new(second(1)) });

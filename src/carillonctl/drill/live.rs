@@ -76,9 +76,9 @@ impl Live {
         self.nodes.resize(record.nodes.len(), (0, false));
 
         for (index, node) in record.nodes.iter().enumerate() {
-            let seen = (node.spans.len(), node.is_answering);
-            let told = std::mem::replace(&mut self.nodes[index], seen);
-            if is_first_time || seen == told {
+            let current = (node.spans.len(), node.is_answering);
+            let reported = std::mem::replace(&mut self.nodes[index], current);
+            if is_first_time || current == reported {
                 continue;
             }
 
@@ -94,7 +94,8 @@ impl Live {
 
     fn tell_sender(&mut self, record: &Record, now: Duration) {
         let Some(message) = record.messages.last() else { return };
-        let is_news = |(told, at): &(Sender, Duration)| *told != message.sender && now >= *at + SENDER_LINES_APART;
+        let is_news =
+            |(reported, at): &(Sender, Duration)| *reported != message.sender && now >= *at + SENDER_LINES_APART;
 
         if self.sender.as_ref().is_none_or(is_news) {
             let answering = record.nodes.iter().filter(|node| node.is_answering).count();

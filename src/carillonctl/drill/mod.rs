@@ -37,7 +37,7 @@ use tokio::net::TcpListener;
 
 use self::{
     conduct::{Drill, Troubles},
-    fleet::Fleet,
+    fleet::DrillNodes,
     live::Live,
     record::{Record, State, Timers},
     report::{Outcome, Report},
@@ -83,20 +83,20 @@ pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Re
 
     let run = Run::new(script::last_number(args.duration), &context.clock, &Random::system());
     let mut record = Record::new(Timers::NONE, args.max_delay);
-    let fleet = Fleet::new(&args.urls, &mut record, &run, context).await?;
+    let nodes = DrillNodes::new(&args.urls, &mut record, &run, context).await?;
     let script = Script::new(args.duration);
     let mut drill =
-        Drill { run: &run, record, fleet, script, webhook, live: Live::new(), troubles: Troubles::default() };
+        Drill { run: &run, record, nodes, script, webhook, live: Live::new(), troubles: Troubles::default() };
 
     drill.check_nodes().await?;
     announce(&run, &drill.record);
     let reason = drill.play(webhook::serve(listener)).await?;
 
-    let servers = drill.fleet.answering(&drill.record);
+    let servers = drill.nodes.answering(&drill.record);
     // Dropping the rest of the drill erases the status line.
     let record = { drill }.record;
     let now = run.now();
-    leftovers::settle(&run, &record, servers).await;
+    leftovers::clean_up(&run, &record, servers).await;
 
     let report = Report::new(&run, &record, now, reason, args.fail_on == Some(DrillFailOn::Duplicate));
     print(&report, context.globals.output, out)?;

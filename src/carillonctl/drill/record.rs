@@ -183,16 +183,20 @@ impl Node {
 
     /// Returns the node's name with its host and port, or only the host and port if the name is empty or generated.
     pub fn label(&self) -> String {
-        if self.has_readable_name() { format!("{} ({})", self.name, self.place()) } else { self.place().to_owned() }
+        if self.has_readable_name() {
+            format!("{} ({})", self.name, self.host_port())
+        } else {
+            self.host_port().to_owned()
+        }
     }
 
     pub fn short_label(&self) -> &str {
-        if self.has_readable_name() { &self.name } else { self.place() }
+        if self.has_readable_name() { &self.name } else { self.host_port() }
     }
 
-    fn place(&self) -> &str {
+    fn host_port(&self) -> &str {
         let after_scheme = self.url.split_once("://").map_or(&*self.url, |(_, rest)| rest);
-        after_scheme.rsplit_once('@').map_or(after_scheme, |(_, place)| place)
+        after_scheme.rsplit_once('@').map_or(after_scheme, |(_, host_port)| host_port)
     }
 
     fn has_readable_name(&self) -> bool {

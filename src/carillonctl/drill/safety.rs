@@ -76,13 +76,14 @@ receivers:
 pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     let alerts: Vec<Labels> = (0..=run.last_number).map(|number| run.labels(number)).collect();
     let router = Router::new(&config.route);
-    let ways: Vec<Vec<&Route>> = alerts.iter().map(|labels| notifying(config, router.targets(labels))).collect();
+    let routes_by_alert: Vec<Vec<&Route>> =
+        alerts.iter().map(|labels| notifying(config, router.targets(labels))).collect();
 
-    let by_id: BTreeMap<&str, &Route> = ways.iter().flatten().map(|route| (&*route.id, *route)).collect();
+    let by_id: BTreeMap<&str, &Route> = routes_by_alert.iter().flatten().map(|route| (&*route.id, *route)).collect();
     let routes: Vec<&Route> = by_id.into_values().collect();
 
     check_receivers(&routes)?;
-    if ways.iter().any(|way| way.len() > 1) {
+    if routes_by_alert.iter().any(|matched| matched.len() > 1) {
         return Err(Refusal::SeveralRoutes);
     }
     check_hidden_matchers(&config.route, &routes)?;
@@ -108,12 +109,12 @@ fn is_ours(receiver: &str) -> bool {
 }
 
 /// Removes from an alert's `matched` routes those whose receiver has no integration, unless no route would remain.
-fn notifying<'r>(config: &Config, mut way: Vec<&'r Route>) -> Vec<&'r Route> {
+fn notifying<'r>(config: &Config, mut matched: Vec<&'r Route>) -> Vec<&'r Route> {
     let notifies = |route: &&Route| config.receiver(&route.receiver).is_none_or(|it| !it.integrations.is_empty());
-    if way.iter().any(notifies) {
-        way.retain(notifies);
+    if matched.iter().any(notifies) {
+        matched.retain(notifies);
     }
-    way
+    matched
 }
 
 fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {

@@ -25,7 +25,7 @@ pub enum Phase {
 
 /// A request that one node gets to create, renew or expire the drill's silence. The string is the silence's id.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Errand {
+pub enum SilenceAction {
     Make,
     Renew(String),
     Expire(String),
@@ -107,7 +107,7 @@ impl Script {
     fn end_alerts(&mut self, record: &mut Record, now: Duration) {
         let is_over = |number: &u32| {
             let alert = record.alerts.get(number).filter(|alert| alert.end.is_none());
-            alert.is_some_and(|alert| self.has_served(*number, alert.firing, record, now))
+            alert.is_some_and(|alert| self.should_end(*number, alert.firing, record, now))
         };
         let ending: Vec<u32> = self.next_posts.keys().copied().filter(is_over).collect();
 
@@ -117,16 +117,16 @@ impl Script {
         }
     }
 
-    fn has_served(&self, number: u32, firing: Change, record: &Record, now: Duration) -> bool {
+    fn should_end(&self, number: u32, firing: Change, record: &Record, now: Duration) -> bool {
         // The alert keeps firing past its deadline, so that a late notification can be told from a lost one.
-        let patience = record.allowed(State::Firing) + record.max_delay + STEP;
-        let is_given_up = firing.accepted.is_some_and(|accepted| now >= accepted + patience);
+        let wait_limit = record.allowed(State::Firing) + record.max_delay + STEP;
+        let is_given_up = firing.accepted.is_some_and(|accepted| now >= accepted + wait_limit);
 
         match self.phase {
             Phase::Probing => false,
             Phase::Posting { .. } if number == STEADY || number == SILENCED => false,
             Phase::Posting { .. } => {
-                firing.arrived.map_or(is_given_up, |arrived| now >= arrived + life(number, record))
+                firing.arrived.map_or(is_given_up, |arrived| now >= arrived + firing_time(number, record))
             }
             Phase::Ending => {
                 let is_never_accepted = firing.accepted.is_none() && now >= firing.at + RESEND;
@@ -152,18 +152,18 @@ impl Script {
         due
     }
 
-    pub fn errand(&self, record: &Record, now: Duration) -> Option<Errand> {
+    pub fn silence_action(&self, record: &Record, now: Duration) -> Option<SilenceAction> {
         let is_posting = matches!(self.phase, Phase::Posting { .. });
-        let Some(silence) = &record.silence else { return is_posting.then_some(Errand::Make) };
+        let Some(silence) = &record.silence else { return is_posting.then_some(SilenceAction::Make) };
         if now >= silence.until {
             return None;
         }
 
         let is_ended = |alert: &Alert| alert.end.is_some_and(|end| end.accepted.is_some());
         if !is_posting && record.alerts.get(&SILENCED).is_none_or(is_ended) {
-            return Some(Errand::Expire(silence.id.clone()));
+            return Some(SilenceAction::Expire(silence.id.clone()));
         }
-        (now + RENEW_BELOW > silence.until).then(|| Errand::Renew(silence.id.clone()))
+        (now + RENEW_BELOW > silence.until).then(|| SilenceAction::Renew(silence.id.clone()))
     }
 
     /// Returns the time at which the drill can stop waiting for notifications, or `None` while an alert is still
@@ -182,8 +182,8 @@ impl Script {
             let deadline = end.accepted.unwrap_or(end.at) + record.allowed(State::Resolved);
 
             // At least two more steps are needed, to post the end and then to expire the silence.
-            let settled = end.arrived.unwrap_or(if is_expected { deadline } else { end.at });
-            last = last.max(settled).max(end.at + 2 * STEP);
+            let done_at = end.arrived.unwrap_or(if is_expected { deadline } else { end.at });
+            last = last.max(done_at).max(end.at + 2 * STEP);
         }
 
         // A late end or a duplicate may still follow.
@@ -193,7 +193,7 @@ impl Script {
 
 /// Returns how long an alert keeps firing after its notification. The time varies with `number`, so that alerts end at
 /// different points between two flushes.
-fn life(number: u32, record: &Record) -> Duration {
+fn firing_time(number: u32, record: &Record) -> Duration {
     record.timers.end / 8 * (1 + 2 * (number % 6))
 }
 

@@ -40,7 +40,7 @@ pub fn text(report: &Report, lists_all: bool, paint: Paint, out: &mut dyn Write)
     writeln!(out, "\nDrill {} of {programs}, from {}\n", report.run, report.started_at)?;
 
     timeline(report, out)?;
-    absences(report, out)?;
+    outages(report, out)?;
     faults(&report.faults, lists_all, out)?;
     table(report, out)?;
 
@@ -68,9 +68,9 @@ fn timeline(report: &Report, out: &mut dyn Write) -> io::Result<()> {
         let shown = &mut worst[column(fault.at)];
         *shown = Some(shown.map_or(fault.kind, |other| other.min(fault.kind)));
     }
-    let marks: String = worst.iter().map(|harm| harm.map_or(' ', mark)).collect();
+    let symbols: String = worst.iter().map(|harm| harm.map_or(' ', symbol)).collect();
 
-    writeln!(out, "{marks}  faults")?;
+    writeln!(out, "{symbols}  faults")?;
     writeln!(out, "# sends  - answers  x away  |  L lost  T late  F false  D duplicate\n")
 }
 
@@ -93,7 +93,7 @@ fn node_row(node: &Node, column: impl Fn(f64) -> usize) -> String {
     row.iter().collect()
 }
 
-fn mark(harm: Harm) -> char {
+fn symbol(harm: Harm) -> char {
     match harm {
         Harm::Lost => 'L',
         Harm::Late => 'T',
@@ -102,7 +102,7 @@ fn mark(harm: Harm) -> char {
     }
 }
 
-fn absences(report: &Report, out: &mut dyn Write) -> io::Result<()> {
+fn outages(report: &Report, out: &mut dyn Write) -> io::Result<()> {
     if !report.node_went_away {
         return writeln!(out, "No node went away, so this run does not show a failover.\n");
     }

@@ -69,7 +69,7 @@ impl Verdict {
 
 /// Finds the faults in `record`. A missing notification counts as lost only if its deadline is before `now`.
 pub fn judge(record: &Record, now: Duration) -> Verdict {
-    let mut judge = Judge { record, now, told: HashMap::new(), verdict: Verdict::default() };
+    let mut judge = Judge { record, now, notified_as: HashMap::new(), verdict: Verdict::default() };
 
     for message in &record.messages {
         judge.message(message);
@@ -88,7 +88,7 @@ struct Judge<'a> {
     record: &'a Record,
     now: Duration,
     /// For each alert, its state in the last notification that listed it, and the time of that notification.
-    told: HashMap<u32, (State, Duration)>,
+    notified_as: HashMap<u32, (State, Duration)>,
     verdict: Verdict,
 }
 
@@ -104,7 +104,7 @@ impl Judge<'_> {
 
         let mut is_true = true;
         for &(number, state) in &message.listed {
-            if let Some(subject) = self.untruth(number, state, message.at) {
+            if let Some(subject) = self.false_subject(number, state, message.at) {
                 self.verdict.faults.push(fault(Harm::False, subject, number));
                 is_true = false;
             }
@@ -117,12 +117,12 @@ impl Judge<'_> {
             self.verdict.faults.push(fault(Harm::Duplicate, state.into(), number));
         }
 
-        self.told.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
+        self.notified_as.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
     }
 
     /// Checks a notification that arrived at `at` and lists the alert `number` in `state`. Returns what it is wrong
     /// about, or `None` if it is correct.
-    fn untruth(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
+    fn false_subject(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
         let Some(alert) = self.record.alerts.get(&number) else { return Some(state.into()) };
 
         let is_silence_on = self.record.silence.as_ref().is_some_and(|silence| at < silence.until);
@@ -145,16 +145,16 @@ impl Judge<'_> {
             return true;
         }
 
-        let mut last_told = Duration::ZERO;
+        let mut last_notified_at = Duration::ZERO;
         for (number, state) in &message.listed {
-            match self.told.get(number) {
-                Some((told, at)) if told == state => last_told = last_told.max(*at),
+            match self.notified_as.get(number) {
+                Some((notified_as, at)) if notified_as == state => last_notified_at = last_notified_at.max(*at),
                 _ => return true,
             }
         }
 
         let repeat = self.record.timers.repeat;
-        let is_repeat_due = message.at + EARLY_REPEAT.min(repeat / 2) >= last_told.saturating_add(repeat);
+        let is_repeat_due = message.at + EARLY_REPEAT.min(repeat / 2) >= last_notified_at.saturating_add(repeat);
         is_repeat_due && message.listed.iter().any(|(_, state)| *state == State::Firing)
     }
 
@@ -173,7 +173,7 @@ impl Judge<'_> {
         self.change(number, State::Firing, alert.firing, Some(fired_until));
 
         // Only a receiver that has the alert as firing needs its end.
-        let is_open = self.told.get(&number).is_some_and(|(state, _)| *state == State::Firing);
+        let is_open = self.notified_as.get(&number).is_some_and(|(state, _)| *state == State::Firing);
         if let Some(end) = alert.end {
             self.change(number, State::Resolved, end, is_open.then_some(self.now));
         }
@@ -181,7 +181,7 @@ impl Judge<'_> {
 
     /// Records the delay of `change`, and a fault if its notification is late or lost. A missing notification is lost
     /// only if `expected_until` is after the deadline.
-    fn change(&mut self, number: u32, state: State, change: Change, owed_until: Option<Duration>) {
+    fn change(&mut self, number: u32, state: State, change: Change, expected_until: Option<Duration>) {
         let Some(accepted) = change.accepted else { return };
         let deadline = accepted + self.record.allowed(state);
 
@@ -195,7 +195,7 @@ impl Judge<'_> {
 
         let harm = match change.arrived {
             Some(arrived) if arrived > deadline => Harm::Late,
-            None if owed_until.is_some_and(|until| until > deadline) => Harm::Lost,
+            None if expected_until.is_some_and(|until| until > deadline) => Harm::Lost,
             _ => return,
         };
         let due = deadline.saturating_sub(self.record.max_delay);

@@ -9,7 +9,7 @@ use super::{
     record::{SILENCED, Silence, State, Timers, VALIDITY},
     run::{NUMBER_LABEL, RUN_LABEL, Run},
     safety::{self, Refusal},
-    script::Errand,
+    script::SilenceAction,
 };
 use crate::{
     base::host_port::HostPort,
@@ -30,7 +30,7 @@ pub const ALERTMANAGER: &str = "Alertmanager";
 const TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The drill's client for one node. It caches the check of the node's configuration.
-pub struct Link {
+pub struct NodeClient {
     /// The node's index in `Record::nodes`.
     pub index: usize,
     server: Server,
@@ -41,18 +41,18 @@ pub struct Link {
 
 /// What one step sends to one node.
 #[derive(Default)]
-pub struct Order {
+pub struct VisitPlan {
     /// The alerts to post: the number, the state and the JSON of each.
     pub alerts: Vec<(u32, State, Value)>,
     /// The id of the drill's silence, if the node is to be asked whether it has that silence.
     pub silence: Option<String>,
-    pub errand: Option<Errand>,
+    pub silence_action: Option<SilenceAction>,
 }
 
 pub struct Visit {
-    pub link: Link,
+    pub client: NodeClient,
     pub began: Duration,
-    pub had_errand: bool,
+    pub had_silence_action: bool,
     pub answer: Result<Answer, ServerError>,
 }
 
@@ -66,7 +66,7 @@ pub struct Answer {
     /// The number of an alert that the node has muted by an inhibition, or by a silence other than the drill's.
     pub muted: Option<u32>,
     /// The drill's silence after it was created, renewed or expired. `None` if the node had no such action to perform.
-    pub errand: Option<Result<Silence, ServerError>>,
+    pub silence_action: Option<Result<Silence, ServerError>>,
 }
 
 pub struct Accepted {
@@ -101,22 +101,22 @@ impl Identity {
     }
 }
 
-impl Link {
+impl NodeClient {
     pub fn new(index: usize, server: Server) -> Self {
-        Link { index, server, checked: None, has_our_alerts: false }
+        NodeClient { index, server, checked: None, has_our_alerts: false }
     }
 
-    pub async fn visit(mut self, order: Order, run: &Run, context: &Context) -> Visit {
+    pub async fn visit(mut self, plan: VisitPlan, run: &Run, context: &Context) -> Visit {
         let limit = if context.is_given("timeout") { context.globals.timeout } else { TIME_MAX };
-        self.server.restart_time(limit);
+        self.server.reset_deadline(limit);
 
         let began = run.now();
-        let had_errand = order.errand.is_some();
-        let answer = self.ask(order, run, context).await;
-        Visit { link: self, began, had_errand, answer }
+        let had_silence_action = plan.silence_action.is_some();
+        let answer = self.ask(plan, run, context).await;
+        Visit { client: self, began, had_silence_action, answer }
     }
 
-    async fn ask(&mut self, order: Order, run: &Run, context: &Context) -> Result<Answer, ServerError> {
+    async fn ask(&mut self, plan: VisitPlan, run: &Run, context: &Context) -> Result<Answer, ServerError> {
         let status = self.server.status().await?.value;
         let identity = Identity::of(&status);
         let check = self.check(status.config, run, context);
@@ -124,20 +124,20 @@ impl Link {
         // Even an unsafe node gets the ends. An end notifies nobody who was not notified of the firing, and it keeps a
         // pending firing from being sent.
         let may_post = |state: State| check.is_ok() || (state == State::Resolved && self.has_our_alerts);
-        let alerts: Vec<_> = order.alerts.into_iter().filter(|(_, state, _)| may_post(*state)).collect();
+        let alerts: Vec<_> = plan.alerts.into_iter().filter(|(_, state, _)| may_post(*state)).collect();
         let post = if alerts.is_empty() { None } else { Some(self.post(alerts, run).await) };
 
-        let has_silence = match &order.silence {
+        let has_silence = match &plan.silence {
             Some(id) => self.has_silence(id, run).await,
             None => None,
         };
         let muted = if self.has_our_alerts { self.muted(run).await } else { None };
-        let errand = match order.errand {
-            Some(errand) => Some(self.perform(errand, run).await),
+        let silence_action = match plan.silence_action {
+            Some(silence_action) => Some(self.perform(silence_action, run).await),
             None => None,
         };
 
-        Ok(Answer { identity, check, post, has_silence, muted, errand })
+        Ok(Answer { identity, check, post, has_silence, muted, silence_action })
     }
 
     fn check(&mut self, config: StatusConfig, run: &Run, context: &Context) -> Result<Timers, Refusal> {
@@ -180,20 +180,20 @@ impl Link {
         alert.value.labels.get(NUMBER_LABEL)?.parse().ok()
     }
 
-    async fn perform(&self, errand: Errand, run: &Run) -> Result<Silence, ServerError> {
+    async fn perform(&self, silence_action: SilenceAction, run: &Run) -> Result<Silence, ServerError> {
         let now = run.now();
         let mut body = run.silence(now + VALIDITY);
 
-        match errand {
-            Errand::Make => {}
-            Errand::Renew(id) => {
+        match silence_action {
+            SilenceAction::Make => {}
+            SilenceAction::Renew(id) => {
                 // The node has moved `startsAt` to the time of creation, and posting another start would create a new
                 // silence.
                 let starts_at = self.server.silence(&id).await?.value.starts_at.0;
                 body["startsAt"] = format_api_time(starts_at.to_utc()).into();
                 body["id"] = id.into();
             }
-            Errand::Expire(id) => {
+            SilenceAction::Expire(id) => {
                 self.server.expire(&id).await?;
                 return Ok(Silence { id, made: now, until: now });
             }

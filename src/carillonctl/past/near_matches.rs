@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_slips_and_values_of_other_labels_lead_to_matchers_that_match() {
+    fn substrings_typos_and_values_of_other_labels_lead_to_matchers_that_match() {
         assert_eq!(suggested(&[("alertname", "etcd")]), ["alertname=etcdMembersDown"]);
         assert_eq!(suggested(&[("alertname", "full")]), ["alertname=DiskFull"]);
         assert_eq!(suggested(&[("alertname", "DsikFull")]), ["alertname=DiskFull"]);

@@ -34,9 +34,9 @@ pub struct PeriodArgs {
 }
 
 impl PeriodArgs {
-    pub fn terms(&self) -> Result<ReportOptions, CtlError> {
-        let terms = ReportOptions::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
-        terms.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
+    pub fn options(&self) -> Result<ReportOptions, CtlError> {
+        let options = ReportOptions::read(Some(&self.by), Some(&self.night), Some(&zone(self.zone.as_ref())));
+        options.map_err(|(name, why)| CtlError::Text(format!("--{}: {why}", name.replace(' ', "-"))))
     }
 }
 

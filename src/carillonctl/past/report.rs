@@ -6,7 +6,7 @@ use super::period::{PeriodArgs, moment};
 use crate::{
     alert::label_set,
     carillonctl::{
-        args::Output, context::Context, error::CtlError, parse, rehearsing::wording::length, server::Pair,
+        args::Output, context::Context, error::CtlError, parse, rehearsing::wording::length, server::QueryParam,
         table::Table, terminal::wrapped,
     },
     history::{
@@ -42,18 +42,18 @@ pub struct ReportArgs {
 /// A flag is invalid, or the server does not return a report.
 pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let period = &args.period;
-    let terms = args.period.terms()?;
+    let options = args.period.options()?;
     let now = context.clock.now();
-    let mut query = selection(args, &terms, context)?;
+    let mut query = selection(args, &options, context)?;
     let server = context.server().await?;
 
     if args.shift {
         if let Some(text) = &period.since {
-            let from = terms.zone.wall_clock(moment("since", text, now)?);
+            let from = options.zone.wall_clock(moment("since", text, now)?);
             query.push(("from", from.format("%Y-%m-%dT%H:%M:%S").to_string()));
         }
         query.push(("format", "shift".to_owned()));
-        return Ok(write!(out, "{}", server.own("/report", &query).await?)?);
+        return Ok(write!(out, "{}", server.fetch_text("/report", &query).await?)?);
     }
 
     for (flag, text) in [("since", &period.since), ("until", &period.until)] {
@@ -63,20 +63,20 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
         query.push((flag, text.clone()));
     }
 
-    let text = server.own("/api/v2/carillon/report", &query).await?;
+    let text = server.fetch_text("/api/v2/carillon/report", &query).await?;
     let report = serde_json::from_str(&text)
         .map_err(|error| CtlError::Text(format!("the server's report cannot be read: {error}")))?;
     print(&report, period, context.globals.output, out)
 }
 
 /// Returns the query parameters that select the alerts and receivers of the report, and say how they are counted.
-fn selection(args: &ReportArgs, terms: &ReportOptions, context: &Context) -> Result<Vec<Pair>, CtlError> {
+fn selection(args: &ReportArgs, options: &ReportOptions, context: &Context) -> Result<Vec<QueryParam>, CtlError> {
     let period = &args.period;
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
 
-    let mut query: Vec<Pair> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
+    let mut query: Vec<QueryParam> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
-    query.extend([("by", terms.by.clone()), ("night", period.night.clone()), ("tz", terms.zone.name().to_owned())]);
+    query.extend([("by", options.by.clone()), ("night", period.night.clone()), ("tz", options.zone.name().to_owned())]);
 
     let is_for_programs = !args.shift && (period.csv || context.globals.output == Output::Json);
     let counts_heartbeats = args.heartbeats || (is_for_programs && !context.is_given("heartbeats"));
@@ -84,12 +84,12 @@ fn selection(args: &ReportArgs, terms: &ReportOptions, context: &Context) -> Res
     Ok(query)
 }
 
-pub(super) fn print_period(report: &Report, terms: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
+pub(super) fn print_period(report: &Report, options: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
     writeln!(
         out,
         "{} to {} ({}). Night is {}.",
-        terms.time(report.from),
-        terms.time(report.until),
+        options.time(report.from),
+        options.time(report.until),
         report.time_zone,
         report.night
     )?;
@@ -100,10 +100,15 @@ pub(super) fn print_period(report: &Report, terms: &ReportOptions, out: &mut dyn
     Ok(())
 }
 
-fn print_shadow(shadow: &Comparison, terms: &ReportOptions, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
+fn print_shadow(
+    shadow: &Comparison,
+    options: &ReportOptions,
+    form: Output,
+    out: &mut dyn Write,
+) -> Result<(), CtlError> {
     writeln!(out, "\nThis is a shadow of {}. It has sent nothing.\n{}", shadow.of, shadow.headline())?;
     let trouble = shadow.trouble.as_ref().map(|why| format!("Notifications are not being compared now: {why}."));
-    for text in trouble.iter().chain(&shadow.remarks(terms)).chain(&shadow.gaps) {
+    for text in trouble.iter().chain(&shadow.remarks(options)).chain(&shadow.gaps) {
         write!(out, "{}", wrapped(text, "    "))?;
     }
 
@@ -121,7 +126,7 @@ fn print_shadow(shadow: &Comparison, terms: &ReportOptions, form: Output, out: &
     for (title, list) in shadow.lists() {
         writeln!(out, "{title}:")?;
         for one in list.iter().take(shown) {
-            print_difference(one, terms, out)?;
+            print_difference(one, options, out)?;
         }
         if list.len() > shown {
             writeln!(out, "and {} more: -o extended has them", list.len() - shown)?;
@@ -131,13 +136,13 @@ fn print_shadow(shadow: &Comparison, terms: &ReportOptions, form: Output, out: &
     Ok(writeln!(out, "\nWhat Carillon would have sent:")?)
 }
 
-fn print_difference(one: &Difference, terms: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
+fn print_difference(one: &Difference, options: &ReportOptions, out: &mut dyn Write) -> Result<(), CtlError> {
     if let Some(unseen) = &one.unseen {
-        return Ok(writeln!(out, "{unseen}\n    {}", one.text(terms))?);
+        return Ok(writeln!(out, "{unseen}\n    {}", one.text(options))?);
     }
 
     let labels = label_set(&parse::labels(&one.labels));
-    Ok(writeln!(out, "{labels}\n    {}\n    carillonctl why {}", one.text(terms), one.fingerprint)?)
+    Ok(writeln!(out, "{labels}\n    {}\n    carillonctl why {}", one.text(options), one.fingerprint)?)
 }
 
 pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mut dyn Write) -> Result<(), CtlError> {
@@ -148,10 +153,10 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         return Ok(writeln!(out, "{}", serde_json::json!(report))?);
     }
 
-    let terms = period.terms()?;
-    print_period(report, &terms, out)?;
+    let options = period.options()?;
+    print_period(report, &options, out)?;
     if let Some(shadow) = &report.shadow {
-        print_shadow(shadow, &terms, form, out)?;
+        print_shadow(shadow, &options, form, out)?;
     }
     if report.heartbeats_left_out > 0 {
         writeln!(out, "Heartbeats and drills are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
@@ -173,7 +178,7 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
 
     print_never_delivered(report, shown, out)?;
     if let Some(from) = report.acknowledgements_from {
-        writeln!(out, "Acknowledgements are kept since {}.", terms.time(from))?;
+        writeln!(out, "Acknowledgements are kept since {}.", options.time(from))?;
     }
     Ok(())
 }

@@ -22,7 +22,7 @@ use crate::{
         context::Context,
         error::CtlError,
         parse,
-        server::{AlertFilter, Pair, Server},
+        server::{AlertFilter, QueryParam, Server},
         table::Table,
         terminal::{Paint, print_to_stderr, wrapped},
     },
@@ -88,7 +88,8 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
 
     let since = args.since.as_ref().map(|text| moment("since", text, context.clock.now())).transpose()?;
     let period = since.map(|since| ("since", format_api_time(since)));
-    let query: Vec<Pair> = [("format", "json".to_owned()), ("tz", zone)].into_iter().chain(period.clone()).collect();
+    let query: Vec<QueryParam> =
+        [("format", "json".to_owned()), ("tz", zone)].into_iter().chain(period.clone()).collect();
 
     let alerts = match args.matchers.as_slice() {
         [one] if is_fingerprint(one) => BTreeMap::from([(one.clone(), Labels::default())]),
@@ -110,7 +111,7 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
 
     let mut texts = Vec::new();
     for fingerprint in alerts.keys() {
-        texts.push(server.own(&format!("/why/{fingerprint}"), &query).await?);
+        texts.push(server.fetch_text(&format!("/why/{fingerprint}"), &query).await?);
     }
 
     let form = if since.is_some() { Output::Extended } else { context.globals.output };
@@ -125,7 +126,7 @@ fn is_fingerprint(text: &str) -> bool {
 /// server returns in time. Unless standard output is a terminal, it gets the fingerprints with all labels, for scripts.
 async fn list(
     server: &Server,
-    query: &[Pair],
+    query: &[QueryParam],
     alerts: &BTreeMap<String, Labels>,
     out: &mut dyn Write,
 ) -> io::Result<()> {
@@ -137,7 +138,7 @@ async fn list(
     }
 
     let all: Vec<&Labels> = alerts.values().collect();
-    let names = telling_names(&all);
+    let names = distinguishing_names(&all);
     let mut sorted: Vec<(&String, &Labels)> = alerts.iter().collect();
     sorted.sort_by_key(|(_, labels)| *labels);
 
@@ -146,7 +147,7 @@ async fn list(
         let pairs = names.iter().filter_map(|name| Some(format!("{name}={}", quote(labels.get(name)?))));
         table.open_row(&[fingerprint, &pairs.collect::<Vec<_>>().join(" ")]);
 
-        if let Ok(text) = server.own(&format!("/why/{fingerprint}"), query).await
+        if let Ok(text) = server.fetch_text(&format!("/why/{fingerprint}"), query).await
             && let Ok(answer) = serde_json::from_str::<Answer>(&text)
         {
             table.open_row(&["", &answer.verdict]);
@@ -162,7 +163,7 @@ async fn list(
 
 /// Returns `alertname` and the few label names that best distinguish `alerts`. Of equally good labels, the one with the
 /// shortest values is taken.
-fn telling_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
+fn distinguishing_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
     let candidates: BTreeSet<&str> = alerts.iter().copied().flat_map(Labels::names).collect();
     let told_apart = |names: &[&str]| {
         let rows = alerts.iter().map(|alert| names.iter().map(|name| alert.get(name)).collect::<Vec<_>>());
@@ -184,7 +185,7 @@ fn telling_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
 
 /// Fetches current and past alerts that `matchers` may have been meant for, ignoring failed requests. Loosened matchers
 /// are tried before an unfiltered query, whose response may be too large at a big site.
-async fn candidates(server: &Server, period: Option<Pair>, matchers: &[Matcher]) -> Vec<Labels> {
+async fn candidates(server: &Server, period: Option<QueryParam>, matchers: &[Matcher]) -> Vec<Labels> {
     let widened = matchers.iter().filter(|matcher| matcher.op().is_equal()).filter_map(|matcher| {
         let pattern = format!("(?i).*{}.*", regex::escape(matcher.value()));
         Some(Matcher::new(MatchOp::from_flags(true, true), matcher.name(), pattern).ok()?.to_string())
@@ -192,7 +193,8 @@ async fn candidates(server: &Server, period: Option<Pair>, matchers: &[Matcher])
 
     let mut known = Vec::new();
     for filters in [widened.collect::<Vec<String>>(), Vec::new()] {
-        let query: Vec<Pair> = filters.iter().map(|text| ("filter", text.clone())).chain(period.clone()).collect();
+        let query: Vec<QueryParam> =
+            filters.iter().map(|text| ("filter", text.clone())).chain(period.clone()).collect();
         let present = server.alerts(&AlertFilter { matchers: filters, ..AlertFilter::all() }).await;
         known.extend(present.unwrap_or_default().iter().map(|alert| parse::labels(&alert.value.labels)));
         known.extend(recorded(server, &query, &[]).await.unwrap_or_default().into_values());
@@ -221,8 +223,8 @@ fn print(texts: &[String], form: Output, context: &Context, out: &mut dyn Write)
 /// the first source with a match.
 async fn find(
     server: &Server,
-    period: Option<Pair>,
-    page_query: &[Pair],
+    period: Option<QueryParam>,
+    page_query: &[QueryParam],
     matchers: &[Matcher],
 ) -> Result<BTreeMap<String, Labels>, CtlError> {
     let texts: Vec<String> = matchers.iter().map(ToString::to_string).collect();
@@ -235,18 +237,22 @@ async fn find(
     }
 
     let filters = || texts.iter().map(|text| ("filter", text.clone()));
-    let query: Vec<Pair> = filters().chain([("limit", "500".to_owned())]).chain(period).collect();
+    let query: Vec<QueryParam> = filters().chain([("limit", "500".to_owned())]).chain(period).collect();
     let found = recorded(server, &query, matchers).await?;
     if !found.is_empty() {
         return Ok(found);
     }
 
-    let query: Vec<Pair> = filters().chain(page_query.to_vec()).collect();
+    let query: Vec<QueryParam> = filters().chain(page_query.to_vec()).collect();
     unrecorded(server, &query).await
 }
 
 /// Queries the server's decision log, and returns the labels of the alerts in it that match `matchers`, by fingerprint.
-async fn recorded(server: &Server, query: &[Pair], matchers: &[Matcher]) -> Result<BTreeMap<String, Labels>, CtlError> {
+async fn recorded(
+    server: &Server,
+    query: &[QueryParam],
+    matchers: &[Matcher],
+) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Deserialize)]
     struct Page {
         decisions: Vec<Decision>,
@@ -262,7 +268,7 @@ async fn recorded(server: &Server, query: &[Pair], matchers: &[Matcher]) -> Resu
         labels: BTreeMap<String, String>,
     }
 
-    let text = server.own("/api/v2/carillon/decisions", query).await?;
+    let text = server.fetch_text("/api/v2/carillon/decisions", query).await?;
     let page: Page = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
 
     let listed = page
@@ -273,7 +279,7 @@ async fn recorded(server: &Server, query: &[Pair], matchers: &[Matcher]) -> Resu
     Ok(listed.filter(|(_, labels)| matchers.iter().all(|matcher| matcher.matches(labels))).collect())
 }
 
-async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, Labels>, CtlError> {
+async fn unrecorded(server: &Server, query: &[QueryParam]) -> Result<BTreeMap<String, Labels>, CtlError> {
     #[derive(Default, Deserialize)]
     struct Found {
         ended: BTreeMap<String, BTreeMap<String, String>>,
@@ -281,7 +287,7 @@ async fn unrecorded(server: &Server, query: &[Pair]) -> Result<BTreeMap<String, 
     }
 
     // An older server answers with HTML, which counts as no match.
-    let Found { ended, dropped } = serde_json::from_str(&server.own("/why", query).await?).unwrap_or_default();
+    let Found { ended, dropped } = serde_json::from_str(&server.fetch_text("/why", query).await?).unwrap_or_default();
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();
         return Err(CtlError::NoAlert { text: dropped.iter().fold(text, |text, line| text + "\n" + line), hint: None });

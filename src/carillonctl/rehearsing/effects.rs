@@ -98,12 +98,12 @@ impl Effect {
     }
 
     fn line_for(&self, receivers: &str) -> String {
-        let mark = match self.weight {
+        let symbol = match self.weight {
             Weight::Nobody | Weight::Pager | Weight::Worse => '!',
             Weight::Rerouted => '+',
             Weight::Harmless => '-',
         };
-        wrapped(&format!("{mark} {}", self.text_for(receivers)), "  ")
+        wrapped(&format!("{symbol} {}", self.text_for(receivers)), "  ")
     }
 
     fn explanation_lines(&self) -> String {

@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn encodings_are_undone() {
+    fn json_form_and_mail_bodies_are_decoded_to_readable_text() {
         let json = "POST http://x/\na: b\n\n{\"a\":[{\"text\":\"1 \\u003c 2\\nok\"}],\"empty\":\"\",\"n\":1}";
         assert_eq!(readable(json).0, "POST http://x/\na[0].text:\n    1 < 2\n    ok\nn: 1\n");
 

@@ -75,8 +75,9 @@ fn samples<'a>(destinations: &Destinations<'_>, alerts: &'a BTreeSet<Labels>) ->
         for (id, routes) in destinations.reached_by(alert) {
             let [old, new] =
                 routes.each_ref().map(|all| all.iter().flat_map(|route| &route.group_by).collect::<BTreeSet<_>>());
-            let ways = routes.map(|all| all.iter().map(|route| (&route.receiver, &route.labels)).collect::<Vec<_>>());
-            let count: &mut usize = counts.entry((id, old.clone(), new.clone(), ways)).or_default();
+            let receivers =
+                routes.map(|all| all.iter().map(|route| (&route.receiver, &route.labels)).collect::<Vec<_>>());
+            let count: &mut usize = counts.entry((id, old.clone(), new.clone(), receivers)).or_default();
             *count += 1;
             if *count > SAMPLES_MAX {
                 continue;

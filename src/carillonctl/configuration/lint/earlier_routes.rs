@@ -15,12 +15,12 @@ pub struct EarlierRoutes<'r> {
     all: Vec<EarlierRoute<'r>>,
     /// For each key, the ascending indexes into `all` of the routes stored under it. A route is stored under the keys
     /// of its rarest matcher only.
-    by_clue: HashMap<Clue<'r>, Vec<usize>>,
+    by_key: HashMap<IndexKey<'r>, Vec<usize>>,
 }
 
 /// A key by which earlier routes are looked up: something that a later route must have to imply one of their matchers.
 #[derive(PartialEq, Eq, Hash)]
-enum Clue<'r> {
+enum IndexKey<'r> {
     Nothing,
     /// A matcher on this label that has this value, or lists it among its literal alternatives.
     Text(&'r str, &'r str),
@@ -29,11 +29,11 @@ enum Clue<'r> {
 }
 
 /// Returns the keys for `condition`. Every matcher that implies `condition` has at least one of them.
-fn clues(condition: &Matcher) -> Vec<Clue<'_>> {
+fn index_keys(condition: &Matcher) -> Vec<IndexKey<'_>> {
     let name = condition.name();
     match condition.literals() {
-        Some(values) => values.iter().map(|value| Clue::Text(name, value)).collect(),
-        None => vec![Clue::Text(name, condition.value()), Clue::Literals(name)],
+        Some(values) => values.iter().map(|value| IndexKey::Text(name, value)).collect(),
+        None => vec![IndexKey::Text(name, condition.value()), IndexKey::Literals(name)],
     }
 }
 
@@ -50,10 +50,10 @@ impl<'r> EarlierRoutes<'r> {
         let rarest = conditions
             .iter()
             .copied()
-            .map(clues)
-            .min_by_key(|clues| clues.first().and_then(|clue| self.by_clue.get(clue)).map_or(0, Vec::len));
-        for clue in rarest.unwrap_or_else(|| vec![Clue::Nothing]) {
-            self.by_clue.entry(clue).or_default().push(self.all.len());
+            .map(index_keys)
+            .min_by_key(|index_keys| index_keys.first().and_then(|key| self.by_key.get(key)).map_or(0, Vec::len));
+        for key in rarest.unwrap_or_else(|| vec![IndexKey::Nothing]) {
+            self.by_key.entry(key).or_default().push(self.all.len());
         }
         self.all.push(EarlierRoute { index, conditions });
     }
@@ -66,18 +66,18 @@ impl<'r> EarlierRoutes<'r> {
             candidate.conditions.iter().all(is_implied)
         };
 
-        let mut clues = vec![Clue::Nothing];
+        let mut index_keys = vec![IndexKey::Nothing];
         for given in later.matchers.iter() {
             let name = given.name();
             if let Some(values) = given.literals() {
-                clues.push(Clue::Literals(name));
-                clues.extend(values.iter().map(|value| Clue::Text(name, value)));
+                index_keys.push(IndexKey::Literals(name));
+                index_keys.extend(values.iter().map(|value| IndexKey::Text(name, value)));
             } else {
-                clues.push(Clue::Text(name, given.value()));
+                index_keys.push(IndexKey::Text(name, given.value()));
             }
         }
 
-        let filed = clues.iter().filter_map(|clue| self.by_clue.get(clue));
+        let filed = index_keys.iter().filter_map(|key| self.by_key.get(key));
         let firsts = filed.filter_map(|routes| routes.iter().filter_map(|at| self.all.get(*at)).find(covers));
         firsts.map(|candidate| candidate.index).min()
     }
@@ -92,7 +92,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn the_clues_lead_to_the_route_that_trying_each_finds(
+        fn the_index_finds_the_same_route_as_a_linear_search(
             lists in proptest::collection::vec(r"('[ab](=|!=|=~|!~)(1|2|1\|2|1\.\*)',){0,3}", 1..12),
         ) {
             let routes: Vec<String> = lists.iter().map(|list| format!("{{matchers: [{list}]}}")).collect();

@@ -12,14 +12,14 @@ impl Lint<'_> {
     pub(super) fn matchers(&mut self, matchers: &[Matcher], path: &str, key: &str) {
         let at = self.at(path, "matchers");
         for matcher in matchers {
-            self.slip(matcher, &at, key);
+            self.typo(matcher, &at, key);
             self.wide_expression(matcher, &at);
         }
     }
 
-    fn slip(&mut self, matcher: &Matcher, at: &str, key: &str) {
-        let Some((slip, meant)) = matcher.typo() else { return };
-        let what = match slip {
+    fn typo(&mut self, matcher: &Matcher, at: &str, key: &str) {
+        let Some((typo, meant)) = matcher.typo() else { return };
+        let what = match typo {
             MatcherTypo::Operator => "has a part of the operator in its value",
             MatcherTypo::Quotes => "has quotes in its value",
             MatcherTypo::PatternAsText => "compares the whole text: it is no regular expression",
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn values_that_only_resemble_a_slip_pass() {
+    fn matchers_that_only_look_like_typos_get_no_warning() {
         for value in ["*.example.org", "/api/*", "*/5 * * * *", "==", "~1.2", "it's", "'a' or 'b'", "c++"] {
             assert_eq!(warnings(&file(&list(&format!("a=\"{value}\"")))), [""; 0], "{value}");
         }

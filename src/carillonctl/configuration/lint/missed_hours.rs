@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_route_that_merely_sends_late_or_is_meant_to_be_quiet_is_not() {
+    fn a_route_that_merely_sends_late_or_is_muted_on_purpose_gets_no_warning() {
         for (every, key, spec) in [
             ("9h", "active", OFFICE),
             ("10h", "active", &format!("{OFFICE}, weekdays: ['monday:friday']")),

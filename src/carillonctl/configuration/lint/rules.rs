@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dash_too_many_is_reported() {
+    fn a_rule_split_in_two_by_an_extra_dash_is_reported() {
         let mutes_all = "f:3: inhibit_rules[0]: while {a=\"1\"} fires, every other alert is inhibited: \
                          the rule has no target and no equal";
         assert_eq!(with("{source_matchers: [a=1]}, {target_matchers: [a=2], equal: [b]}"), [mutes_all]);

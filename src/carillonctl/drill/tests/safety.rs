@@ -59,7 +59,7 @@ fn each_receiver_that_any_of_the_alerts_would_reach_is_named() {
 }
 
 #[test]
-fn the_receiver_needs_one_webhook_that_is_told_of_ends() {
+fn the_receiver_needs_exactly_one_webhook_with_send_resolved() {
     let has = |text: &str| Err(Refusal::Integrations(text.to_owned()));
 
     assert_eq!(with(DRILL, "", ""), has("no integration"));
@@ -106,7 +106,7 @@ fn a_rule_is_refused_if_the_alerts_could_inhibit_others_by_it() {
 }
 
 #[test]
-fn a_hidden_value_is_refused_only_where_it_could_decide_the_way() {
+fn a_hidden_value_is_refused_only_where_it_could_change_the_routing() {
     let hidden = r#"{matchers: ['alertname=~"$(NAMES)"'], receiver: chat}"#;
 
     assert!(matches!(with(&format!("{hidden}, {DRILL}"), WEBHOOK, ""), Err(Refusal::HiddenMatcher(_))));
@@ -123,7 +123,7 @@ fn an_alert_in_a_shared_group_may_wait_for_the_next_flush() {
 }
 
 #[test]
-fn a_route_to_nobody_is_passed_unless_it_ends_the_way_or_leads_to_somebody() {
+fn a_route_without_integrations_is_ignored_unless_it_is_final_or_has_notifying_children() {
     let before = |route: &str| with(&format!("{route}, {DRILL}"), WEBHOOK, "time_intervals: [{name: night}]");
 
     let slow = "{receiver: nobody, continue: true, group_wait: 1h, mute_time_intervals: [night]}";

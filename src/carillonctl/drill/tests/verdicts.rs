@@ -12,7 +12,7 @@ use crate::{
                 Alert, Change, Message, Node, Record, SILENCED, STEADY, Sender, Silence, State, Timers, VALIDITY,
             },
             report::{Outcome, Report},
-            script::{Errand, Script, last_number},
+            script::{Script, SilenceAction, last_number},
             show,
             verdict::{Harm, Subject, judge},
         },
@@ -52,8 +52,8 @@ fn play(
     let mut record = record();
     let mut script = Script::new(DURATION);
     let mut known: BTreeMap<u32, (Duration, State)> = BTreeMap::new();
-    let mut told: BTreeMap<u32, State> = BTreeMap::new();
-    let mut under_way: Vec<Message> = Vec::new();
+    let mut notified_as: BTreeMap<u32, State> = BTreeMap::new();
+    let mut in_flight: Vec<Message> = Vec::new();
 
     for now in (0..2000).map(seconds) {
         if script.over_at(&record).is_some_and(|over| now >= over) {
@@ -68,8 +68,8 @@ fn play(
             record.accept(number, state, now);
             known.entry(number).or_insert((now + TIMERS.firing, state)).1 = state;
         }
-        if let Some(errand) = script.errand(&record, now) {
-            let until = if matches!(errand, Errand::Expire(_)) { now } else { now + VALIDITY };
+        if let Some(silence_action) = script.silence_action(&record, now) {
+            let until = if matches!(silence_action, SilenceAction::Expire(_)) { now } else { now + VALIDITY };
             record.silence.get_or_insert(Silence { id: "id".to_owned(), made: now, until }).until = until;
         }
         record.nodes[0].answered("process", now);
@@ -77,12 +77,12 @@ fn play(
         for (&number, (flush, state)) in known.iter_mut().filter(|(_, (flush, _))| *flush == now) {
             *flush += TIMERS.end;
             let is_muted = number == SILENCED && record.silence.as_ref().is_some_and(|silence| now < silence.until);
-            if !is_muted && *told.get(&number).unwrap_or(&State::Resolved) != *state {
-                told.insert(number, *state);
-                under_way.extend(relay(number, *state).iter().map(|delay| message(now + *delay, &[(number, *state)])));
+            if !is_muted && *notified_as.get(&number).unwrap_or(&State::Resolved) != *state {
+                notified_as.insert(number, *state);
+                in_flight.extend(relay(number, *state).iter().map(|delay| message(now + *delay, &[(number, *state)])));
             }
         }
-        for arrived in under_way.extract_if(.., |message| message.at == now) {
+        for arrived in in_flight.extract_if(.., |message| message.at == now) {
             record.receive(arrived);
         }
     }

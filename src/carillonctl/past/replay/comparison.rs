@@ -40,12 +40,12 @@ impl Comparison {
         [old, new]: [&Played<'_>; 2],
         destinations: &Destinations<'_>,
         firings: &[&Firing],
-        terms: &ReportOptions,
+        options: &ReportOptions,
         delay_max: Duration,
     ) -> Self {
         let mut all = Comparison::default();
         for firing in firings {
-            all.add([old, new], destinations, firing, terms, delay_max);
+            all.add([old, new], destinations, firing, options, delay_max);
         }
         all
     }
@@ -55,7 +55,7 @@ impl Comparison {
         [old, new]: [&Played<'_>; 2],
         destinations: &Destinations<'_>,
         firing: &Firing,
-        terms: &ReportOptions,
+        options: &ReportOptions,
         delay_max: Duration,
     ) {
         let before = old.notified.get(&key(firing)).map(Vec::as_slice).unwrap_or_default();
@@ -93,7 +93,7 @@ impl Comparison {
         let Some(reason) = reason_for_loss else { return };
         self.partly_lost += 1;
         if after.is_empty() {
-            let value = terms.value(&firing.labels);
+            let value = options.value(&firing.labels);
             let value = if value.is_empty() { "(none)".to_owned() } else { value };
             *self.lost.entry((value, reason)).or_default() += 1;
         }
@@ -125,7 +125,7 @@ impl Comparison {
     pub fn print(
         &self,
         [old, new]: [&Report; 2],
-        terms: &ReportOptions,
+        options: &ReportOptions,
         form: Output,
         out: &mut dyn Write,
     ) -> Result<(), CtlError> {
@@ -133,7 +133,7 @@ impl Comparison {
             return Ok(writeln!(out, "{}", self.json(old, new))?);
         }
 
-        report::print_period(new, terms, out)?;
+        report::print_period(new, options, out)?;
         let effects = if form == Output::Extended { self.effects.listed() } else { self.effects.folded() };
         write!(out, "\n{}\n{effects}", receivers(old, new))?;
 

@@ -74,7 +74,7 @@ pub struct ReplayArgs {
 /// A flag or a file is invalid, or Prometheus does not answer. With `--exit-code`, also if a receiver is worse off or
 /// nothing was compared.
 pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let terms = args.period.terms()?;
+    let options = args.period.options()?;
     let (from, until) = period(&args.period, context.clock.now())?;
     let files = load_files(args, context)?;
 
@@ -82,7 +82,7 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     let (firings, warnings) = fetch(args, context, (start.trunc_subsecs(0), until)).await?;
     let has_server = context.has_url() && (files.len() == 1 || context.is_given("alertmanager.url"));
     let (silences, about_silences) = if has_server {
-        silences(context, (start, until), &terms).await?
+        silences(context, (start, until), &options).await?
     } else {
         (Vec::new(), "none (give --alertmanager.url)".to_owned())
     };
@@ -97,7 +97,7 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
 
     let mut played = Vec::new();
     for file in &files {
-        let mut one = play(file, &script, (from, until), &terms, context)?;
+        let mut one = play(file, &script, (from, until), &options, context)?;
         one.report.gaps.extend(warnings.iter().cloned());
         played.push(one);
     }
@@ -118,12 +118,12 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     };
 
     let destinations = Destinations::of_files([old.file, new.file], &args.files);
-    let mut comparison = Comparison::of([old, new], &destinations, &counted, &terms, args.delay_max);
+    let mut comparison = Comparison::of([old, new], &destinations, &counted, &options, args.delay_max);
     for alert in &alerts {
         comparison.effects.add_ends_and_heartbeats(&destinations, alert);
     }
     unsendable::add_to(&mut comparison.effects, [old.file, new.file], &destinations, &alerts, context).await?;
-    comparison.print([&old.report, &new.report], &terms, context.globals.output, out)?;
+    comparison.print([&old.report, &new.report], &options, context.globals.output, out)?;
 
     if !args.exit_code {
         return Ok(());
@@ -212,8 +212,8 @@ async fn fetch(
     let mut warnings = Vec::new();
     for url in &args.prometheus {
         let mut source = Source { url, globals: &globals, step, warnings: Vec::new() };
-        let room = FIRINGS_MAX.saturating_sub(firings.len());
-        let found = source.firings((from, until), &labels, room, &mut progress).await;
+        let limit = FIRINGS_MAX.saturating_sub(firings.len());
+        let found = source.firings((from, until), &labels, limit, &mut progress).await;
         firings.extend(found.map_err(|error| match error {
             CtlError::Url { url, why } => CtlError::Text(format!("--prometheus.url: {url}: {why}")),
             other => other,
@@ -229,7 +229,7 @@ async fn fetch(
 async fn silences(
     context: &Context,
     (from, until): (Time, Time),
-    terms: &ReportOptions,
+    options: &ReportOptions,
 ) -> Result<(Vec<ScriptedSilence>, String), CtlError> {
     let mut all = Vec::new();
     for silence in context.server().await?.silences(&[]).await?.into_iter().map(|item| item.value) {
@@ -255,7 +255,7 @@ async fn silences(
     }
 
     let oldest = all.iter().filter_map(|silence| silence.until).min().filter(|end| *end < until);
-    let oldest = oldest.map(|end| format!("; the oldest that the server still has ended {}", terms.time(end)));
+    let oldest = oldest.map(|end| format!("; the oldest that the server still has ended {}", options.time(end)));
     let about = format!("{}{}", all.len(), oldest.unwrap_or_default());
     Ok((all, about))
 }

@@ -33,7 +33,7 @@ type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
 pub struct Played<'l> {
     pub file: &'l Loaded,
     router: Router,
-    account: MergedHistory,
+    history: MergedHistory,
     pub report: Report,
     pub notified: Notified,
 }
@@ -51,7 +51,8 @@ impl Played<'_> {
             return format!("goes to {}", routes.iter().map(|route| &*route.receiver).collect::<Vec<_>>().join(", "));
         };
 
-        let mutes = self.account.alerts.get(&firing.labels.fingerprint()).into_iter().flat_map(|past| &past.mutes);
+        let mutes =
+            self.history.alerts.get(&firing.labels.fingerprint()).into_iter().flat_map(|timeline| &timeline.mutes);
         let mut mutes =
             mutes.filter(|mute| firing.from <= mute.last && firing.until.is_none_or(|until| mute.from < until));
 
@@ -72,7 +73,7 @@ pub fn play<'l>(
     file: &'l Loaded,
     script: &Script,
     (from, until): (Time, Time),
-    terms: &ReportOptions,
+    options: &ReportOptions,
     context: &Context,
 ) -> Result<Played<'l>, CtlError> {
     let mut collector = Collector::new(&Query { since: Some(from), ..Query::default() }, until);
@@ -96,12 +97,12 @@ pub fn play<'l>(
         ControlFlow::Continue(())
     })?;
 
-    let account = collector.finish(&[]);
+    let history = collector.finish(&[]);
     Ok(Played {
-        report: Report::of(&account, from, terms, &[], from),
+        report: Report::of(&history, from, options, &[], from),
         file,
         router: Router::new(&file.config.route),
-        account,
+        history,
         notified,
     })
 }

@@ -17,7 +17,7 @@ use crate::{
     carillonctl::{
         args::Globals,
         error::CtlError,
-        server::{Pair, Server},
+        server::{QueryParam, Server},
         terminal::Progress,
     },
 };
@@ -80,7 +80,7 @@ struct Refusal {
 impl Source<'_> {
     /// Sends a request to Prometheus's API, collects its warnings, and returns its `data`. Each request gets the whole
     /// `--timeout`.
-    async fn get<T: DeserializeOwned>(&mut self, path: &str, query: &[Pair]) -> Result<T, Refusal> {
+    async fn get<T: DeserializeOwned>(&mut self, path: &str, query: &[QueryParam]) -> Result<T, Refusal> {
         let server = Server::at(self.url, self.globals).map_err(|error| Refusal { status: None, error })?;
         let response =
             server.fetch(path, query).await.map_err(|error| Refusal { status: None, error: error.into() })?;
@@ -151,7 +151,7 @@ impl Source<'_> {
         &mut self,
         (from, until): (Time, Time),
         labels: &LabelMap,
-        room: usize,
+        limit: usize,
         progress: &mut Progress,
     ) -> Result<Vec<Firing>, CtlError> {
         let mut relabeling = self.relabeling().await?;
@@ -174,7 +174,7 @@ impl Source<'_> {
             }
             alerts.values().map(|episodes| episodes.firings.len()).sum::<usize>()
         };
-        let mut count = add(first.result.into_iter().map(|series| (from, true, own(series.metric))).collect());
+        let mut count = add(first.result.into_iter().map(|series| (from, true, alert_labels(series.metric))).collect());
 
         let mut start = from + self.step;
         let mut steps = STEPS_MAX;
@@ -193,7 +193,7 @@ impl Source<'_> {
                 }
             }
 
-            if count > room {
+            if count > limit {
                 return Err(CtlError::Text(format!(
                     "there are more than {FIRINGS_MAX} firings: choose a shorter period"
                 )));
@@ -214,7 +214,7 @@ impl Source<'_> {
         for (query, begins) in [(appearing, true), (vanishing, false)] {
             let data = self.range(query, start, end, self.step).await?;
             for Series { metric, values } in data.result {
-                let alert = own(metric);
+                let alert = alert_labels(metric);
                 let moments = values.iter().filter_map(|(at, _)| Time::from_timestamp(*at as i64, 0));
                 found.extend(moments.map(|at| (at, begins, alert.clone())));
             }
@@ -251,7 +251,7 @@ impl Source<'_> {
     }
 }
 
-fn own(metric: LabelMap) -> Labels {
+fn alert_labels(metric: LabelMap) -> Labels {
     metric.iter().filter(|(name, _)| !matches!(name.as_str(), "__name__" | "alertstate")).collect()
 }
 

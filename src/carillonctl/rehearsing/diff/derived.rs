@@ -15,7 +15,7 @@ use super::{
     expressions,
     hours::intervals_of,
     inhibitions::{GaveUp, Pair, Rule},
-    space::{STEPS_MAX, Set, Space},
+    space::{AlertSet, AlertSpace, STEPS_MAX},
 };
 use crate::{
     alert::Labels,
@@ -38,16 +38,16 @@ pub struct Derived {
 }
 
 /// The alerts that a route notifies of: those in `matching` that are in none of `taken`.
-struct Way<'c> {
+struct Region<'c> {
     route: &'c Route,
     /// The alerts that match the route and all its ancestors.
-    matching: Rc<Set>,
+    matching: Rc<AlertSet>,
     /// The sets of alerts that an earlier route or a child route takes instead.
-    taken: Vec<Rc<Set>>,
+    taken: Vec<Rc<AlertSet>>,
 }
 
 struct Search<'c> {
-    space: Space<'c>,
+    space: AlertSpace<'c>,
     gave_up: Cell<bool>,
 }
 
@@ -62,31 +62,32 @@ impl Derived {
         });
         let (further, incomparable) = expressions::values(&matchers, &compared);
 
-        let space = Space::of(&matchers.concat(), &further, &compared);
+        let space = AlertSpace::of(&matchers.concat(), &further, &compared);
         let search = Search { space, gave_up: Cell::new(false) };
-        let ways = configs.map(|config| search.ways(&config.route, &Rc::new(search.space.matching(&[])), &[]));
+        let regions = configs.map(|config| search.regions(&config.route, &Rc::new(search.space.matching(&[])), &[]));
 
         let mut derived = Derived { incomparable, ..Derived::default() };
         for (own, other) in [(0, 1), (1, 0)] {
-            for way in &ways[own] {
-                let mut found = search.examples(way);
-                found.extend(search.differences(way, own, &ways[other], comparison));
-                let room = ALERTS_MAX.saturating_sub(derived.alerts.len());
-                derived.alerts.extend(found.iter().map(|set| search.space.alert(set)).take(room));
+            for region in &regions[own] {
+                let mut found = search.examples(region);
+                found.extend(search.differences(region, own, &regions[other], comparison));
+                let remaining = ALERTS_MAX.saturating_sub(derived.alerts.len());
+                derived.alerts.extend(found.iter().map(|set| search.space.alert(set)).take(remaining));
             }
         }
 
-        let reaching = those(&ways, |side, route| comparison.reaches(side, route));
-        let paging = those(&ways, |side, route| comparison.pages(side, route));
+        let reaching = filter_regions(&regions, |side, route| comparison.reaches(side, route));
+        let paging = filter_regions(&regions, |side, route| comparison.pages(side, route));
         let lost = [search.losses(&reaching), search.left_to_escalations(&paging, comparison)].concat();
         derived.alerts.extend(lost.iter().map(|set| search.space.alert(set)));
 
-        let notified: Vec<&Way<'_>> = ways[0].iter().filter(|way| notifies(configs[0], way.route)).collect();
+        let notified: Vec<&Region<'_>> =
+            regions[0].iter().filter(|region| notifies(configs[0], region.route)).collect();
         for (own, other) in [(0, 1), (1, 0)] {
             let others = Vec::from_iter(configs[other].inhibit_rules.iter().map(|rule| Rule::of(rule, &search.space)));
             for rule in configs[own].inhibit_rules.iter().filter(|rule| !has_rule(configs[other], rule)) {
-                let room = ALERTS_MAX.saturating_sub(derived.pairs.len());
-                derived.pairs.extend(search.pairs(rule, &others, &notified).into_iter().take(room));
+                let remaining = ALERTS_MAX.saturating_sub(derived.pairs.len());
+                derived.pairs.extend(search.pairs(rule, &others, &notified).into_iter().take(remaining));
             }
         }
 
@@ -96,14 +97,22 @@ impl Derived {
 }
 
 /// Returns the old and the new `regions` for whose routes `count` is true.
-fn those<'w, 'c>(ways: &'w [Vec<Way<'c>>; 2], count: impl Fn(usize, &Route) -> bool) -> [Vec<&'w Way<'c>>; 2] {
-    [0, 1].map(|side| ways[side].iter().filter(|way| count(side, way.route)).collect())
+fn filter_regions<'w, 'c>(
+    regions: &'w [Vec<Region<'c>>; 2],
+    count: impl Fn(usize, &Route) -> bool,
+) -> [Vec<&'w Region<'c>>; 2] {
+    [0, 1].map(|side| regions[side].iter().filter(|region| count(side, region.route)).collect())
 }
 
 /// Returns the routes of the other configuration that could replace `route`, as lists of indexes into `others`. For
 /// each destination of `route`, one list has the routes to it, and one those that also send "resolved". If `route`
 /// leads to a pager, a further list has the routes to any pager.
-fn counterparts(route: &Route, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> BTreeSet<Vec<usize>> {
+fn counterparts(
+    route: &Route,
+    side: usize,
+    others: &[Region<'_>],
+    comparison: &Comparison<'_>,
+) -> BTreeSet<Vec<usize>> {
     let destinations = comparison.destinations;
     let indexes =
         |fits: &dyn Fn(&Route) -> bool| Vec::from_iter((0..others.len()).filter(|at| fits(others[*at].route)));
@@ -145,8 +154,8 @@ fn has_rule(config: &Config, rule: &InhibitRule) -> bool {
     config.inhibit_rules.iter().any(is_same)
 }
 
-impl Way<'_> {
-    fn has(&self, alert: &Set) -> bool {
+impl Region<'_> {
+    fn has(&self, alert: &AlertSet) -> bool {
         alert.is_within(&self.matching) && !self.taken.iter().any(|taken| alert.is_within(taken))
     }
 }
@@ -154,7 +163,7 @@ impl Way<'_> {
 impl Search<'_> {
     /// Returns the regions of `route` and of all routes below it. `matching` has the alerts that match `route`, and
     /// `before` the sets that earlier routes take.
-    fn ways<'c>(&self, route: &'c Route, matching: &Rc<Set>, before: &[Rc<Set>]) -> Vec<Way<'c>> {
+    fn regions<'c>(&self, route: &'c Route, matching: &Rc<AlertSet>, before: &[Rc<AlertSet>]) -> Vec<Region<'c>> {
         let mut before: Vec<_> =
             before.iter().filter(|set| self.space.first(&set.and(matching)).is_some()).cloned().collect();
 
@@ -162,29 +171,29 @@ impl Search<'_> {
         let mut taken = before.clone();
         for child in &route.routes {
             let own = Rc::new(self.space.matching(&child.matchers).and(matching));
-            all.extend(self.ways(child, &own, &before));
+            all.extend(self.regions(child, &own, &before));
             if !child.continue_ {
                 before.push(Rc::clone(&own));
             }
             taken.push(own);
         }
 
-        all.push(Way { route, matching: Rc::clone(matching), taken });
+        all.push(Region { route, matching: Rc::clone(matching), taken });
         all
     }
 
     /// Searches `within` for an alert that is in `region` and in none of `avoided`. Returns `None` if there is none, or
     /// if the search reaches its limit, which sets `gave_up`.
-    fn find(&self, way: &Way<'_>, within: &Set, avoided: &[&Way<'_>]) -> Option<Set> {
-        let mut open = vec![within.and(&way.matching)];
+    fn find(&self, region: &Region<'_>, within: &AlertSet, avoided: &[&Region<'_>]) -> Option<AlertSet> {
+        let mut open = vec![within.and(&region.matching)];
         for _ in 0..STEPS_MAX {
             let set = open.pop()?;
             let Some(alert) = self.space.first(&set) else { continue };
 
             let outside =
-                way.taken.iter().filter(|taken| alert.is_within(taken)).map(|taken| self.space.without(&set, taken));
+                region.taken.iter().filter(|taken| alert.is_within(taken)).map(|taken| self.space.without(&set, taken));
             let around = avoided.iter().filter(|other| other.has(&alert)).map(|other| {
-                let known: HashSet<&Rc<Set>> = way.taken.iter().collect();
+                let known: HashSet<&Rc<AlertSet>> = region.taken.iter().collect();
                 let taken = other.taken.iter().filter(|taken| !known.contains(taken)).map(|taken| set.and(taken));
                 taken.chain(self.space.without(&set, &other.matching)).collect()
             });
@@ -201,24 +210,30 @@ impl Search<'_> {
     }
 
     /// Returns an example alert of `region`, and one more for each label value that its route's matchers name.
-    fn examples(&self, way: &Way<'_>) -> Vec<Set> {
-        let mut sets = vec![(*way.matching).clone()];
+    fn examples(&self, region: &Region<'_>) -> Vec<AlertSet> {
+        let mut sets = vec![(*region.matching).clone()];
         for label in &self.space.labels {
-            let named = way.route.matchers.iter().flat_map(|matcher| label.named_by(matcher));
-            sets.extend(named.map(|value| (*way.matching).clone().keep(label, |each| each == value)));
+            let named = region.route.matchers.iter().flat_map(|matcher| label.named_by(matcher));
+            sets.extend(named.map(|value| (*region.matching).clone().keep(label, |each| each == value)));
         }
 
-        sets.iter().filter_map(|set| self.find(way, set, &[])).collect()
+        sets.iter().filter_map(|set| self.find(region, set, &[])).collect()
     }
 
     /// Returns alerts of `region` that the other configuration does not send to the same destination in an equally good
     /// way. There is a search for each aspect, such as timers, time intervals and grouping.
-    fn differences(&self, way: &Way<'_>, side: usize, others: &[Way<'_>], comparison: &Comparison<'_>) -> Vec<Set> {
+    fn differences(
+        &self,
+        region: &Region<'_>,
+        side: usize,
+        others: &[Region<'_>],
+        comparison: &Comparison<'_>,
+    ) -> Vec<AlertSet> {
         let configs = [side, 1 - side].map(|side| comparison.configs[side]);
         let delay_max = comparison.delay_max;
 
-        let own = way.route;
-        let hours = intervals_of(configs[0], way.route);
+        let own = region.route;
+        let hours = intervals_of(configs[0], region.route);
         let waits = |other: &Route| other.group_wait <= own.group_wait.saturating_add(delay_max);
         let flushes = |other: &Route| other.group_interval <= own.group_interval.saturating_add(delay_max);
         let is_open = |other: &Route| [&hours, &[Vec::new(), Vec::new()]].contains(&&intervals_of(configs[1], other));
@@ -243,7 +258,7 @@ impl Search<'_> {
                 let indexes: Vec<usize> = indexes.iter().copied().filter(|at| is_equal(others[*at].route)).collect();
                 let equal: Vec<_> = indexes.iter().map(|at| &others[*at]).collect();
                 if tried.insert(indexes) {
-                    found.extend(self.find(way, &way.matching, &equal));
+                    found.extend(self.find(region, &region.matching, &equal));
                 }
             }
         }
@@ -251,37 +266,37 @@ impl Search<'_> {
     }
 
     /// Returns for each `old` region an alert that is in none of the `new` regions, if there is such an alert.
-    fn losses(&self, [old, new]: &[Vec<&Way<'_>>; 2]) -> Vec<Set> {
-        old.iter().filter_map(|way| self.find(way, &way.matching, new)).collect()
+    fn losses(&self, [old, new]: &[Vec<&Region<'_>>; 2]) -> Vec<AlertSet> {
+        old.iter().filter_map(|region| self.find(region, &region.matching, new)).collect()
     }
 
     /// Returns alerts that have lost their quickest pager, and now reach at most other, slower pagers. `old` and `new`
     /// are the regions of the routes to pagers.
-    fn left_to_escalations(&self, [old, new]: &[Vec<&Way<'_>>; 2], comparison: &Comparison<'_>) -> Vec<Set> {
-        let pagers = |side, way: &Way<'_>| comparison.pagers.of_receiver(side, &way.route.receiver);
+    fn left_to_escalations(&self, [old, new]: &[Vec<&Region<'_>>; 2], comparison: &Comparison<'_>) -> Vec<AlertSet> {
+        let pagers = |side, region: &Region<'_>| comparison.pagers.of_receiver(side, &region.route.receiver);
 
         let mut found = Vec::new();
-        for way in old {
-            let wait = way.route.group_wait;
-            let own = pagers(0, way);
+        for region in old {
+            let wait = region.route.group_wait;
+            let own = pagers(0, region);
             let quicker = old.iter().filter(|other| other.route.group_wait < wait);
             let as_good =
                 new.iter().filter(|other| other.route.group_wait <= wait || !own.is_disjoint(&pagers(1, other)));
             let avoided: Vec<_> = quicker.chain(as_good).copied().collect();
 
-            let Some(alert) = self.find(way, &way.matching, &avoided) else { continue };
+            let Some(alert) = self.find(region, &region.matching, &avoided) else { continue };
             found.push(alert);
 
             // That alert may have got a new pager, so each escalation is tried too.
             let slower = old.iter().filter(|other| other.route.group_wait > wait);
-            found.extend(slower.filter_map(|other| self.find(way, &other.matching, &avoided)));
+            found.extend(slower.filter_map(|other| self.find(region, &other.matching, &avoided)));
         }
         found
     }
 
     /// Returns for each of `regions` a target alert and a source alert that inhibits it by `rule` but by none of
     /// `others`, if there is such a pair.
-    fn pairs(&self, rule: &InhibitRule, others: &[Rule], ways: &[&Way<'_>]) -> Vec<(Labels, Labels)> {
+    fn pairs(&self, rule: &InhibitRule, others: &[Rule], regions: &[&Region<'_>]) -> Vec<(Labels, Labels)> {
         let space = &self.space;
         let rule = Rule::of(rule, space);
 
@@ -290,13 +305,13 @@ impl Search<'_> {
             return Vec::new();
         }
 
-        let of_way = |way: &Way<'_>| -> Option<Pair> {
-            rule.find(space, others, &way.matching, &way.taken).unwrap_or_else(|GaveUp| {
+        let of_region = |region: &Region<'_>| -> Option<Pair> {
+            rule.find(space, others, &region.matching, &region.taken).unwrap_or_else(|GaveUp| {
                 self.gave_up.set(true);
                 None
             })
         };
-        let pairs = ways.iter().copied().filter_map(of_way);
+        let pairs = regions.iter().copied().filter_map(of_region);
         pairs.map(|(target, source)| (space.alert(&target), space.alert(&source))).collect()
     }
 }

@@ -3,19 +3,19 @@
 
 use std::{collections::BTreeSet, rc::Rc};
 
-use super::space::{STEPS_MAX, Set, Space};
+use super::space::{AlertSet, AlertSpace, STEPS_MAX};
 use crate::config::InhibitRule;
 
 /// A target alert, and a source alert that may inhibit it.
-pub type Pair = (Set, Set);
+pub type Pair = (AlertSet, AlertSet);
 
 /// The error of a search that reached its step limit, so that a pair may exist although none was found.
 pub struct GaveUp;
 
 /// An inhibition rule, with its matchers converted to sets of an [`AlertSpace`].
 pub struct Rule {
-    target: Set,
-    source: Set,
+    target: AlertSet,
+    source: AlertSet,
     /// The labels of the rule's `equal` list, as indexes into `AlertSpace::labels`.
     equal: BTreeSet<usize>,
 }
@@ -24,14 +24,14 @@ pub struct Rule {
 /// the labels `different`.
 #[derive(Clone)]
 struct Pairs {
-    targets: Set,
-    sources: Set,
+    targets: AlertSet,
+    sources: AlertSet,
     same: BTreeSet<usize>,
     different: BTreeSet<usize>,
 }
 
 impl Rule {
-    pub fn of(rule: &InhibitRule, space: &Space<'_>) -> Self {
+    pub fn of(rule: &InhibitRule, space: &AlertSpace<'_>) -> Self {
         let is_equal = |at: &usize| rule.equal.iter().any(|name| name == space.labels[*at].name);
         Rule {
             target: space.matching(&rule.target),
@@ -44,10 +44,10 @@ impl Rule {
     /// and in none of `taken`.
     pub fn find(
         &self,
-        space: &Space<'_>,
+        space: &AlertSpace<'_>,
         others: &[Rule],
-        within: &Set,
-        taken: &[Rc<Set>],
+        within: &AlertSet,
+        taken: &[Rc<AlertSet>],
     ) -> Result<Option<Pair>, GaveUp> {
         let mut open = self.inhibited(space, within);
         open.reverse();
@@ -71,7 +71,7 @@ impl Rule {
         Err(GaveUp)
     }
 
-    fn inhibits(&self, space: &Space<'_>, (target, source): &Pair) -> bool {
+    fn inhibits(&self, space: &AlertSpace<'_>, (target, source): &Pair) -> bool {
         let is_equal = |at: &usize| target.values(&space.labels[*at]).eq(source.values(&space.labels[*at]));
         let matches = target.is_within(&self.target) && source.is_within(&self.source);
         let both_match_both_sides = target.is_within(&self.source) && source.is_within(&self.target);
@@ -81,7 +81,7 @@ impl Rule {
 
     /// Returns the pairs that this rule inhibits and whose target is in `within`. Two alerts that both match the rule's
     /// source and target do not inhibit each other.
-    fn inhibited(&self, space: &Space<'_>, within: &Set) -> Vec<Pairs> {
+    fn inhibited(&self, space: &AlertSpace<'_>, within: &AlertSet) -> Vec<Pairs> {
         let matching = Pairs {
             targets: self.target.and(within),
             sources: self.source.clone(),
@@ -92,7 +92,7 @@ impl Rule {
     }
 
     /// Returns the subsets of `pairs` that this rule does not inhibit. They are disjoint and not empty.
-    fn spared(&self, space: &Space<'_>, pairs: &Pairs) -> Vec<Pairs> {
+    fn spared(&self, space: &AlertSpace<'_>, pairs: &Pairs) -> Vec<Pairs> {
         let mut parts = pairs.outside(space, &self.target, &self.source);
 
         let mut rest = pairs.inside(&self.target, &self.source);
@@ -111,7 +111,7 @@ impl Rule {
 
 impl Pairs {
     /// Returns one pair of this set, or `None` if the set is empty.
-    fn first(&self, space: &Space<'_>) -> Option<Pair> {
+    fn first(&self, space: &AlertSpace<'_>) -> Option<Pair> {
         if !self.same.is_disjoint(&self.different) {
             return None;
         }
@@ -134,13 +134,13 @@ impl Pairs {
     }
 
     /// Returns the subset of pairs whose target is in `targets` and whose source is in `sources`.
-    fn inside(&self, targets: &Set, sources: &Set) -> Pairs {
+    fn inside(&self, targets: &AlertSet, sources: &AlertSet) -> Pairs {
         Pairs { targets: self.targets.and(targets), sources: self.sources.and(sources), ..self.clone() }
     }
 
     /// Returns the pairs whose target is not in `targets` or whose source is not in `sources`, as disjoint, non-empty
     /// subsets.
-    fn outside(&self, space: &Space<'_>, targets: &Set, sources: &Set) -> Vec<Pairs> {
+    fn outside(&self, space: &AlertSpace<'_>, targets: &AlertSet, sources: &AlertSet) -> Vec<Pairs> {
         let mut parts = Vec::new();
         for others in space.without(&self.targets, targets) {
             parts.push(self.inside(&others, &self.sources));

@@ -101,7 +101,7 @@ struct Findings {
     effects: Effects,
     sources: Vec<Source>,
     /// The reasons why the comparison may have missed a difference.
-    doubts: Vec<String>,
+    caveats: Vec<String>,
 }
 
 /// Compares two configurations, and prints the effects of the change.
@@ -118,7 +118,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     let old = match old {
         Ok(old) => old,
         Err(error) if args.exit_code || args.fail_on.is_empty() => return Err(error),
-        Err(error) => return pass_mended(args, &error, &new, context.globals.output, out),
+        Err(error) => return pass_fixed_file(args, &error, &new, context.globals.output, out),
     };
 
     let files = [&old, &new];
@@ -152,8 +152,9 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     unsendable::add_to(&mut findings.effects, files, &destinations, &alerts, context).await?;
     findings.print(args, &comparison, context.globals.output, out)?;
 
-    let doubt = if has_no_alert { Some("no alert was compared") } else { findings.doubts.first().map(String::as_str) };
-    verdict(args, &findings.effects, doubt)
+    let caveat =
+        if has_no_alert { Some("no alert was compared") } else { findings.caveats.first().map(String::as_str) };
+    verdict(args, &findings.effects, caveat)
 }
 
 fn pagers<'c>(args: &DiffArgs, destinations: &'c Destinations<'c>) -> Result<Pagers<'c>, CtlError> {
@@ -193,7 +194,7 @@ fn pager_lines(pagers: &Pagers<'_>) -> String {
 
 /// Handles an old file that is broken with the error `old`: validates `new`, and reports that nothing was compared. A
 /// CI check must pass the commit that fixes a broken file.
-fn pass_mended(
+fn pass_fixed_file(
     args: &DiffArgs,
     old: &CtlError,
     new: &Loaded,
@@ -256,7 +257,7 @@ impl Findings {
             "settings": changed_settings(comparison.destinations, &alerts),
             "pagers": comparison.pagers.names(),
             "pagersLeftOut": comparison.pagers.left_out(),
-            "notCompared": self.doubts,
+            "notCompared": self.caveats,
         })
     }
 
@@ -277,9 +278,9 @@ impl Findings {
             derived.alerts.insert(target);
         }
 
-        self.doubts.extend(derived.incomparable);
+        self.caveats.extend(derived.incomparable);
         if derived.is_cut_short {
-            self.doubts.push("the routes are too many to derive all alerts; give some with --alerts".to_owned());
+            self.caveats.push("the routes are too many to derive all alerts; give some with --alerts".to_owned());
         }
 
         self.sources.push(Source {
@@ -291,7 +292,7 @@ impl Findings {
 
 /// Returns the error that `--exit-code` or `--fail-on` calls for. `caveat` says why the comparison is incomplete, and
 /// is only a warning without these flags.
-fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<(), CtlError> {
+fn verdict(args: &DiffArgs, effects: &Effects, caveat: Option<&str>) -> Result<(), CtlError> {
     let failing = effects.failing().count();
     if args.exit_code && failing > 0 {
         let elsewhere = effects.failing().filter(|alert| effects.goes_elsewhere(alert)).count();
@@ -303,12 +304,12 @@ fn verdict(args: &DiffArgs, effects: &Effects, doubt: Option<&str>) -> Result<()
         return Err(CtlError::FailOn(chosen));
     }
 
-    let Some(doubt) = doubt else { return Ok(()) };
+    let Some(caveat) = caveat else { return Ok(()) };
     if args.exit_code || !args.fail_on.is_empty() {
-        return Err(CtlError::Text(doubt.to_owned()));
+        return Err(CtlError::Text(caveat.to_owned()));
     }
 
-    terminal::warn(doubt);
+    terminal::warn(caveat);
     Ok(())
 }
 

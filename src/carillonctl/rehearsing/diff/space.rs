@@ -18,7 +18,7 @@ pub const STEPS_MAX: usize = 20_000;
 
 /// A set of alerts, with one bit for each value of each label that says whether the value is allowed.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Set(Vec<u64>);
+pub struct AlertSet(Vec<u64>);
 
 pub struct Label<'c> {
     pub name: &'c str,
@@ -28,17 +28,17 @@ pub struct Label<'c> {
 }
 
 /// All alerts that can be made from the values of `labels`.
-pub struct Space<'c> {
+pub struct AlertSpace<'c> {
     pub labels: Vec<Label<'c>>,
-    everything: Set,
+    everything: AlertSet,
 }
 
-impl Set {
-    pub fn and(&self, other: &Set) -> Set {
-        Set(self.0.iter().zip(&other.0).map(|(own, other)| own & other).collect())
+impl AlertSet {
+    pub fn and(&self, other: &AlertSet) -> AlertSet {
+        AlertSet(self.0.iter().zip(&other.0).map(|(own, other)| own & other).collect())
     }
 
-    pub fn is_within(&self, other: &Set) -> bool {
+    pub fn is_within(&self, other: &AlertSet) -> bool {
         self.0.iter().zip(&other.0).all(|(own, other)| own & !other == 0)
     }
 
@@ -52,7 +52,7 @@ impl Set {
     }
 
     /// Restricts the set to the values of `label` for whose index `wanted` is true.
-    pub fn keep(mut self, label: &Label<'_>, wanted: impl Fn(usize) -> bool) -> Set {
+    pub fn keep(mut self, label: &Label<'_>, wanted: impl Fn(usize) -> bool) -> AlertSet {
         for value in (0..label.values.len()).filter(|value| !wanted(*value)) {
             self.0[label.words.start + value / 64] &= !(1 << (value % 64));
         }
@@ -68,7 +68,7 @@ impl Label<'_> {
     }
 }
 
-impl<'c> Space<'c> {
+impl<'c> AlertSpace<'c> {
     /// Builds the space of the labels and values that `matchers` name. A value from `further` is added only if no other
     /// value satisfies the same matchers. The labels in `compared`, which inhibition rules need to be equal, may get
     /// two such values.
@@ -91,10 +91,10 @@ impl<'c> Space<'c> {
             labels.push(Label { name, values, words: start..words.len() });
         }
 
-        Space { labels, everything: Set(words) }
+        AlertSpace { labels, everything: AlertSet(words) }
     }
 
-    pub fn matching(&self, matchers: &[Matcher]) -> Set {
+    pub fn matching(&self, matchers: &[Matcher]) -> AlertSet {
         let mut set = self.everything.clone();
         for label in &self.labels {
             for matcher in matchers.iter().filter(|matcher| matcher.name() == label.name) {
@@ -105,17 +105,17 @@ impl<'c> Space<'c> {
     }
 
     /// Returns one alert of `set`, as a set with only the first allowed value of each label. `None` if `set` is empty.
-    pub fn first(&self, set: &Set) -> Option<Set> {
+    pub fn first(&self, set: &AlertSet) -> Option<AlertSet> {
         let mut one = vec![0; set.0.len()];
         for label in &self.labels {
             let at = label.words.clone().find(|at| set.0[*at] != 0)?;
             one[at] = 1 << set.0[at].trailing_zeros();
         }
-        Some(Set(one))
+        Some(AlertSet(one))
     }
 
     /// Returns the difference of `set` and `other`, as a list of disjoint sets.
-    pub fn without(&self, set: &Set, other: &Set) -> Vec<Set> {
+    pub fn without(&self, set: &AlertSet, other: &AlertSet) -> Vec<AlertSet> {
         let mut parts = Vec::new();
         let mut rest = set.clone();
 
@@ -138,7 +138,7 @@ impl<'c> Space<'c> {
 
     /// Returns the labels of the first alert of `set`. An alert must have a label, so an empty result gets a label that
     /// no matcher names.
-    pub fn alert(&self, set: &Set) -> Labels {
+    pub fn alert(&self, set: &AlertSet) -> Labels {
         let pairs =
             self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));
         let labels: Labels = pairs.filter(|(_, value)| !value.is_empty()).collect();

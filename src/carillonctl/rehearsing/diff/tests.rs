@@ -221,7 +221,7 @@ fn paging(pages: &[&str]) -> String {
 }
 
 #[test]
-fn the_recipe_fails_if_the_quickest_pager_is_gone_or_late() {
+fn fail_on_pager_fails_if_the_quickest_pager_is_gone_or_late() {
     let weekdays = "duty, mute_time_intervals: [sunday]";
     let sundays = "second, active_time_intervals: [sunday]";
     let cases: [(&[&str], &[&str], &str); 8] = [
@@ -242,7 +242,7 @@ fn the_recipe_fails_if_the_quickest_pager_is_gone_or_late() {
 }
 
 #[test]
-fn the_recipe_passes_if_a_pager_gets_the_alert_in_time() {
+fn fail_on_pager_passes_if_a_pager_gets_the_alert_in_time() {
     let cases: [(&[&str], &[&str]); 7] = [
         (&["duty"], &["duty, group_wait: 630s"]),
         (&["duty"], &["second, group_wait: 1m"]),
@@ -260,7 +260,7 @@ fn the_recipe_passes_if_a_pager_gets_the_alert_in_time() {
 }
 
 #[test]
-fn the_recipe_fails_the_manuals_typo_in_the_shipped_escalation() {
+fn fail_on_pager_fails_for_the_manuals_typo_in_the_shipped_escalation() {
     let old = example("escalation.yml");
     let (text, passes) = diff(RECIPE, &old, &old.replacen("=\"critical", "=\"critcal", 1));
     assert!(!passes && text.starts_with("! loses its pager: on-call\n"), "{text}");
@@ -409,7 +409,7 @@ const NODE_RULE: &str = "alertname=NodeDown > severity=critical > cluster, node"
 const INFO_RULE: &str = "alertname=InfoInhibitor > severity=info > namespace";
 
 #[test]
-fn the_recipe_fails_if_an_alert_with_a_pager_is_newly_inhibited() {
+fn fail_on_pager_fails_if_an_alert_with_a_pager_is_newly_inhibited() {
     let in_production = "alertname=Down, cluster=~prod-.+ > job=web, cluster=~prod-.+ >";
     let cases: [(&str, &[&str], &[&str]); 12] = [
         (CRITICAL, &[INFO_RULE], &["alertname=InfoInhibitor > >", "> severity=info > namespace"]),
@@ -465,7 +465,7 @@ fn a_surprising_inhibition_is_explained_and_passes_once_the_alert_is_excluded() 
 }
 
 #[test]
-fn the_recipe_passes_an_inhibition_that_takes_no_page() {
+fn fail_on_pager_passes_an_inhibition_that_keeps_no_alert_from_a_pager() {
     let halves = ["alertname=NodeDown > env=prod >", "alertname=NodeDown > env!=prod >"];
     let cases: [(&[&str], &[&str]); 9] = [
         (&[NODE_RULE], &[NODE_RULE, USUAL_RULE]),
@@ -513,7 +513,7 @@ fn with_hooks(receivers: &[&str]) -> String {
 }
 
 #[test]
-fn destinations_count_and_not_their_place_in_the_file() {
+fn moving_integrations_with_unchanged_addresses_passes() {
     let one = with_hooks(&["r db|web aB"]);
     let others: [&[&str]; 5] = [
         &["r db|web Ba"],
@@ -532,7 +532,7 @@ fn destinations_count_and_not_their_place_in_the_file() {
 }
 
 #[test]
-fn a_new_place_in_the_file_hides_no_loss() {
+fn a_lost_notification_fails_even_if_integrations_were_moved() {
     let cases: [(&[&str], &[&str], &str); 7] = [
         (&["r db aB"], &["r db B"], "no longer sent to r webhook[0]"),
         (&["r db aB"], &["r db bA"], "no longer resolved at r webhook[1]"),
@@ -551,7 +551,7 @@ fn a_new_place_in_the_file_hides_no_loss() {
 }
 
 #[test]
-fn an_address_with_the_receivers_name_or_a_variable_proves_no_copy() {
+fn an_address_with_the_receivers_name_or_a_variable_is_not_paired_across_receivers() {
     for path in ["{{ .Receiver }}", "$(PATH)"] {
         let files = [with_hooks(&["r db|web a"]), with_hooks(&["r db a", "s web a"])];
         let [old, new] = files.map(|text| text.replace("x/a", &format!("x/{path}")));
@@ -562,7 +562,7 @@ fn an_address_with_the_receivers_name_or_a_variable_proves_no_copy() {
 }
 
 #[test]
-fn a_changed_timer_is_worse_but_not_elsewhere() {
+fn a_longer_group_wait_counts_as_later_and_not_as_rerouted() {
     let old = paging(&["duty"]);
     let new = paging(&["duty, group_wait: 1h"]);
 

@@ -295,12 +295,12 @@ macro_rules! no_dump {
 no_dump!(Start, Span, Alerts, Texts);
 
 /// A parsed test file, with the line numbers of its keys.
-pub struct Read {
+pub struct ParsedFile {
     pub file: File,
     places: Vec<Place>,
 }
 
-impl Read {
+impl ParsedFile {
     /// Parses and validates `text`, one document of a test file.
     ///
     /// # Errors
@@ -321,7 +321,7 @@ impl Read {
 
         let places = places(text);
         if decoder.faults.is_empty() {
-            return Ok(Read { file, places });
+            return Ok(ParsedFile { file, places });
         }
         Err(explain(&ConfigError::Invalid { message: String::new(), faults: decoder.faults }, &places))
     }

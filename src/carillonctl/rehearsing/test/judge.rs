@@ -8,7 +8,7 @@ use std::{
 use super::{
     file::{self, Test},
     results::Verdict,
-    timeline::{self, Got, Line, Mark},
+    timeline::{self, Got, Line, LineKind},
 };
 use crate::{
     alert::{Labels, label_set},
@@ -61,7 +61,7 @@ pub async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Ve
         text += &render(test, &mut got, loaded, context).await.map_err(of_whole_test)?;
 
         let mut lines = timeline::compare(test.start(), expected, &got);
-        if lines.iter().any(|line| line.mark != Mark::Agrees) {
+        if lines.iter().any(|line| line.kind != LineKind::Agrees) {
             lines.extend(reasons);
             lines.sort();
             text += &table(&lines);
@@ -197,17 +197,17 @@ async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context
 }
 
 fn table(lines: &[Line]) -> String {
-    let differs = |line: &Line| matches!(line.mark, Mark::Missing | Mark::Unexpected);
+    let differs = |line: &Line| matches!(line.kind, LineKind::Missing | LineKind::Unexpected);
     let is_near = |index: usize| lines.iter().take(index + 3).skip(index.saturating_sub(2)).any(differs);
     let shown = lines.iter().enumerate().filter(|(index, _)| lines.len() <= LINES_MAX || is_near(*index));
 
     let mut table = Table::default();
     let mut left_out = lines.len();
     for (_, line) in shown.take(LINES_MAX) {
-        let sign = match line.mark {
-            Mark::Missing => '-',
-            Mark::Unexpected => '+',
-            Mark::Agrees | Mark::Reason => ' ',
+        let sign = match line.kind {
+            LineKind::Missing => '-',
+            LineKind::Unexpected => '+',
+            LineKind::Agrees | LineKind::Reason => ' ',
         };
         table.open_row(&[&format!("  {sign} {}", line.when), &line.receiver, &line.alerts, &line.remark]);
         left_out -= 1;

@@ -16,7 +16,7 @@ use std::{
 };
 
 use self::{
-    file::{Read, Test},
+    file::{ParsedFile, Test},
     judge::{Played, judge, play},
     results::{Case, Suite, Verdict},
     timeline::Item,
@@ -58,7 +58,7 @@ pub struct TestArgs {
 }
 
 struct Document {
-    read: Read,
+    read: ParsedFile,
     config_file: PathBuf,
     loaded: Loaded,
 }
@@ -136,11 +136,11 @@ fn print_cases(cases: &[Case], file: &str, args: &TestArgs, out: &mut dyn Write)
     let paint = Paint::of_output();
 
     for Case { name, line, verdict, .. } in cases {
-        let place = line.map(|line| format!(" ({file}:{line})")).unwrap_or_default();
+        let location = line.map(|line| format!(" ({file}:{line})")).unwrap_or_default();
         match verdict {
             Verdict::Passed if args.print => {}
             Verdict::Passed => writeln!(out, "{} {name}", paint.good("PASS"))?,
-            Verdict::Failed(text) => writeln!(out, "{} {name}{place}\n{}", paint.bad("FAIL"), text.trim_end())?,
+            Verdict::Failed(text) => writeln!(out, "{} {name}{location}\n{}", paint.bad("FAIL"), text.trim_end())?,
             Verdict::Error(text) => writeln!(out, "{} {name}\n  {}", paint.bad("ERROR"), text.replace('\n', "\n  "))?,
         }
     }
@@ -173,7 +173,7 @@ fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>
 
     let mut documents: Vec<Document> = Vec::new();
     for (lines_before, part) in parts {
-        let read = Read::of(&("\n".repeat(lines_before) + part), context.mode);
+        let read = ParsedFile::of(&("\n".repeat(lines_before) + part), context.mode);
         let read = read.map_err(|notes| text_of(&notes, &path.display().to_string()))?;
 
         let config_file = if let Some(given) = &args.config_file {

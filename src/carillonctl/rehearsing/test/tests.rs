@@ -1,6 +1,6 @@
 use proptest::prelude::*;
 
-use super::file::Read;
+use super::file::ParsedFile;
 use crate::{
     alert::matcher::ParseMode,
     carillonctl::testing::{ctl, example},
@@ -29,14 +29,14 @@ fn the_examples_pass_their_tests() {
 #[test]
 #[ignore = "long tier"]
 fn a_changed_matcher_interval_or_continue_fails_the_tests_of_an_example() {
-    let places =
+    let edit_points =
         regex::Regex::new(r#"(?m)^[^#\n]*?(?:matchers: \[\w+=~?"|group_wait: |_interval: |continue: |_time: "\d)()"#)
             .unwrap();
 
     let mut count = 0;
     for name in EXAMPLES {
         let config = example(&format!("{name}.yml"));
-        for at in places.captures_iter(&config).map(|found| found.get(1).unwrap().start()) {
+        for at in edit_points.captures_iter(&config).map(|found| found.get(1).unwrap().start()) {
             let (before, after) = config.split_at(at);
             let changed = match after.strip_prefix("true") {
                 Some(after) => format!("{before}false{after}"),
@@ -115,7 +115,7 @@ fn a_failure_shows_the_timeline_with_reasons() {
 }
 
 #[test]
-fn what_is_printed_passes() {
+fn a_test_passes_with_the_expectations_that_print_writes() {
     let test = "  - alerts: [{labels: {alertname: A, severity: critical, team: database}, until: 7m}]\n";
     let (printed, passes) = run("--print ", test);
     assert!(passes && printed.contains("- {at: 10m10s, receiver: on-call, resolved: 1}"), "{printed}");
@@ -142,7 +142,7 @@ fn at_the_moment_of_a_flush_silences_and_alerts_come_first() {
 }
 
 #[test]
-fn texts_are_found_behind_their_encoding() {
+fn contains_finds_a_text_in_an_encoded_mail() {
     let with = |text: &str| {
         let expected =
             format!("{{at: 30s, receiver: database, integration: 'email[0]', firing: 1, contains: '{text}'}}");
@@ -194,7 +194,7 @@ proptest! {
         let mut file = example("routing.test.yml").into_bytes();
         let at = at.min(file.len());
         file.splice(at..(at + length).min(file.len()), text.bytes());
-        if let Err(notes) = Read::of(&String::from_utf8_lossy(&file), ParseMode::Fallback) {
+        if let Err(notes) = ParsedFile::of(&String::from_utf8_lossy(&file), ParseMode::Fallback) {
             prop_assert!(!notes.is_empty());
         }
     }

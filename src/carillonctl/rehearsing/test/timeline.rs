@@ -24,7 +24,7 @@ pub struct Got {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mark {
+pub enum LineKind {
     Missing,
     Unexpected,
     Agrees,
@@ -35,7 +35,7 @@ pub enum Mark {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Line {
     pub at: Duration,
-    pub mark: Mark,
+    pub kind: LineKind,
     pub when: String,
     pub receiver: String,
     pub alerts: String,
@@ -99,12 +99,12 @@ impl<'g> Item<'g> {
         }
     }
 
-    fn line(&self, mark: Mark, with_integration: bool) -> Line {
+    fn line(&self, kind: LineKind, with_integration: bool) -> Line {
         let first = self.got.first().map(|got| &got.sent);
         let integration = if with_integration { first.map(|sent| name_of(&sent.integration)) } else { None };
         let reason = first.map_or("", |sent| sent.notification.reason.as_str());
-        let remark = match mark {
-            Mark::Unexpected => {
+        let remark = match kind {
+            LineKind::Unexpected => {
                 format!("sent, not expected: {reason}, {}", some(self.firing.union(&self.resolved).copied()))
             }
             _ => reason.to_owned(),
@@ -112,7 +112,7 @@ impl<'g> Item<'g> {
 
         Line {
             at: self.at,
-            mark,
+            kind,
             when: length(self.at),
             receiver: target(self.receiver, integration.as_deref()),
             alerts: counts(self.firing.len(), self.resolved.len()),
@@ -202,7 +202,7 @@ pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
 
     let is_named =
         |item: &Item<'_>| item.got.len() == 1 && of_integrations.iter().any(|each| each.receiver == item.receiver);
-    lines.extend(rest.iter().map(|item| item.line(Mark::Unexpected, is_named(item))));
+    lines.extend(rest.iter().map(|item| item.line(LineKind::Unexpected, is_named(item))));
     lines
 }
 
@@ -213,7 +213,7 @@ fn take<'g>(expected: &[&Expected], items: Vec<Item<'g>>, lines: &mut Vec<Line>)
 
     for (expected, partner) in expected.iter().zip(&partners) {
         lines.push(match partner {
-            Some(index) => items[*index].line(Mark::Agrees, expected.integration.is_some()),
+            Some(index) => items[*index].line(LineKind::Agrees, expected.integration.is_some()),
             None => {
                 let mut similar = items.iter().filter(|item| item.fits_but_for_text(expected));
                 missing(expected, similar.find_map(|item| item.lacks(expected)))
@@ -236,7 +236,7 @@ fn missing(expected: &Expected, lack: Option<String>) -> Line {
 
     Line {
         at: at.first,
-        mark: Mark::Missing,
+        kind: LineKind::Missing,
         when: if at.first == at.last { length(at.first) } else { format!("{}..{}", length(at.first), length(at.last)) },
         receiver: target(&expected.receiver, expected.integration.as_deref()),
         alerts: counts(expected.firing.count(), expected.resolved.count()),
@@ -263,7 +263,7 @@ pub fn reasons(start: Time, decision: &Decision) -> Vec<Line> {
     let at = offset(start, decision.at);
     let line = |(reason, alerts): (String, Vec<&Labels>)| Line {
         at,
-        mark: Mark::Reason,
+        kind: LineKind::Reason,
         when: length(at),
         receiver: decision.receiver.to_string(),
         alerts: format!("muted {}", alerts.len()),
@@ -277,7 +277,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_early_choice_is_given_up_for_a_later_one() {
+    fn pairing_reassigns_earlier_partners_to_match_as_many_as_possible() {
         let pairs = pair(&[0..=2, 0..=1, 0..=0, 0..=0], &[0, 1, 2], |range, value| range.contains(value));
         assert_eq!(pairs, [Some(2), Some(1), Some(0), None]);
     }
