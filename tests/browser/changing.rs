@@ -155,7 +155,7 @@ fn in_sight(window: &Window<'_>, css: &str) -> Value {
 }
 
 #[test]
-fn what_matters_is_on_the_first_screen_of_desk_wall_and_phone() {
+fn critical_alerts_are_visible_without_scrolling_on_desktop_wall_and_phone() {
     let Some(driver) = Driver::shared() else { return };
     let (hook, desk) = (Hook::start(), driver.open(DESKTOP));
     let dir = dir_with(&config(&hook));
@@ -257,7 +257,7 @@ fn warnings_push_no_critical_alert_off_the_list_or_off_a_small_wall() {
 }
 
 #[test]
-fn an_open_list_stops_reassuring_when_an_alert_fires() {
+fn an_open_list_drops_its_all_clear_when_an_alert_fires() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));

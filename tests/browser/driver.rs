@@ -175,8 +175,8 @@ impl Driver {
 
     fn take_idle(&self, device: Device) -> Option<Browser> {
         let mut idle = self.idle.lock();
-        let place = idle.iter().position(|(emulated, _)| *emulated == device)?;
-        Some(idle.remove(place).1)
+        let index = idle.iter().position(|(emulated, _)| *emulated == device)?;
+        Some(idle.remove(index).1)
     }
 
     fn launch(&self, device: Device) -> Browser {

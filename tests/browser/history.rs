@@ -3,7 +3,7 @@
 use super::{week::Week, *};
 
 #[test]
-fn a_week_answers_its_questions_in_two_clicks() {
+fn questions_about_a_week_of_history_take_two_clicks() {
     let Some(driver) = Driver::shared() else { return };
     let (hook, week) = (Hook::start(), Week::until_now(0));
     let dir = dir_with(&week::config(&hook.url()));

@@ -131,7 +131,7 @@ fn an_old_date_and_a_button_of_two_lines_stay_in_their_places() {
 }
 
 #[test]
-fn a_resolved_neighbour_moves_no_row_and_a_button_that_has_moved_asks() {
+fn a_resolved_neighbour_moves_no_row_and_a_moved_button_asks_for_confirmation() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let dir = dir_with(&KUBERNETES.config(&hook).replace("group_wait: 1s", "group_wait: 0s"));

@@ -106,7 +106,7 @@ fn the_tools_of_the_list_work() {
 
 /// By route, a critical alert is in an open group of the pager and in a closed group of the team.
 #[test]
-fn only_alerts_that_came_are_announced() {
+fn a_live_list_counts_only_newly_arrived_alerts_as_new() {
     run_cases(&[|night| {
         let warnings = (0..50).map(|n| {
             let mut alert = pod_alert("CrashLooping", "cart", &format!("web-{n}"));

@@ -60,7 +60,7 @@ fn check_wall(sample: &Sample) {
 }
 
 #[test]
-fn cluster_fits_with_the_names_of_pods() {
+fn the_cluster_page_does_not_overflow_with_long_pod_names() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
     let cluster =

@@ -18,7 +18,7 @@ use crate::{
 };
 
 pub struct Memberlist {
-    guest: MemberTable,
+    member_table: MemberTable,
     now: Instant,
 }
 
@@ -62,7 +62,7 @@ fn check_records(part: &Part) {
 impl Memberlist {
     fn read_packet(&mut self, bytes: &[u8], label: &str) -> bool {
         let Ok(messages) = Message::decode(bytes, label) else { return false };
-        messages.into_iter().for_each(|message| self.guest.on_message(message, address(11), self.now));
+        messages.into_iter().for_each(|message| self.member_table.on_message(message, address(11), self.now));
         true
     }
 
@@ -72,14 +72,17 @@ impl Memberlist {
         match message {
             StreamMessage::PushPull { join, nodes, state } => {
                 state.parts.iter().for_each(check_records);
-                self.guest.on_nodes(nodes, self.now);
-                let answer =
-                    StreamMessage::PushPull { join, nodes: self.guest.nodes(self.now), state: FullState::default() };
+                self.member_table.on_nodes(nodes, self.now);
+                let answer = StreamMessage::PushPull {
+                    join,
+                    nodes: self.member_table.nodes(self.now),
+                    state: FullState::default(),
+                };
                 assert_eq!(StreamMessage::decode(&answer.encode(""), ""), Ok(answer));
             }
             StreamMessage::User(part) => check_records(&part),
-            StreamMessage::Ping(ping) => drop(self.guest.on_ping(&ping, self.now)),
-            StreamMessage::Ack(ack) => self.guest.on_stream_ack(ack, self.now),
+            StreamMessage::Ping(ping) => drop(self.member_table.on_ping(&ping, self.now)),
+            StreamMessage::Ack(ack) => self.member_table.on_stream_ack(ack, self.now),
             StreamMessage::Error(_) => {}
         }
         true
@@ -91,7 +94,7 @@ impl Target for Memberlist {
 
     fn new() -> Self {
         let now = Clock::system().monotonic();
-        Memberlist { guest: MemberTable::new("am-b", address(12), 1, META, now), now }
+        Memberlist { member_table: MemberTable::new("am-b", address(12), 1, META, now), now }
     }
 
     fn make(rng: &mut Rng) -> Case {
@@ -104,8 +107,8 @@ impl Target for Memberlist {
         let label = if case.bytes.starts_with(b"\xf4\x04") { "blue" } else { "" };
         let is_read = self.read_packet(&case.bytes, label) | self.read_stream(&case.bytes, label);
         self.now += Duration::from_millis(20);
-        self.guest.advance(self.now);
-        for output in self.guest.take_output() {
+        self.member_table.advance(self.now);
+        for output in self.member_table.take_output() {
             match output {
                 Output::Send(_, message) => assert_eq!(Message::decode(&message.encode(""), ""), Ok(vec![message])),
                 Output::Records(part) => check_records(&part),

@@ -212,31 +212,31 @@ impl Records<'_> {
         entry.number(1001, self.any_number());
         self.timestamp(entry, 1002);
         for _ in 0..self.0.below(4) {
-            let mut told = Message::default();
+            let mut notified = Message::default();
             let hash = self.hash();
-            told.fixed(1, hash);
+            notified.fixed(1, hash);
             for tag in [2, 3] {
                 if self.0.one_in(2) {
                     let word = self.word();
-                    told.bytes(tag, &word.0);
+                    notified.bytes(tag, &word.0);
                 }
             }
             if self.0.one_in(4) {
-                let mut known = Message::default();
-                known.number(1, self.any_number());
-                known.number(2, self.0.below(2) as u64);
-                self.timestamp(&mut known, 3);
-                told.bytes(4, &known.0);
+                let mut latest_end = Message::default();
+                latest_end.number(1, self.any_number());
+                latest_end.number(2, self.0.below(2) as u64);
+                self.timestamp(&mut latest_end, 3);
+                notified.bytes(4, &latest_end.0);
             }
-            entry.bytes(1003, &told.0);
+            entry.bytes(1003, &notified.0);
         }
         self.timestamp(entry, 1004);
     }
 
     fn word(&mut self) -> Message {
         let mut word = Message::default();
-        let period = if self.0.one_in(3) { self.any_number() } else { self.0.below(4) as u64 };
-        word.number(1, period);
+        let firing_number = if self.0.one_in(3) { self.any_number() } else { self.0.below(4) as u64 };
+        word.number(1, firing_number);
         for tag in [2, 3, 5] {
             if self.is_there() {
                 let at = if self.0.one_in(3) {
@@ -270,8 +270,8 @@ impl Records<'_> {
             self.timestamp(&mut out, tag);
         }
         out.number(7, self.0.below(2) as u64);
-        let period = if self.0.one_in(2) { self.0.below(4) as u64 } else { self.any_number() };
-        out.number(8, period);
+        let firing_number = if self.0.one_in(2) { self.0.below(4) as u64 } else { self.any_number() };
+        out.number(8, firing_number);
         out.number(10, self.0.below(2) as u64);
         out
     }

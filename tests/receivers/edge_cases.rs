@@ -112,7 +112,7 @@ async fn of_500_alerts_some_are_listed_and_the_rest_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn odd_texts_arrive() {
+async fn alerts_with_unusual_labels_are_delivered_to_every_service() {
     let chinese = "磁盘空间不足🔥".repeat(30);
     for (case, labels, seen) in [
         ("Chinese and emoji", vec![("alertname", "High"), ("info", &*chinese)], "High"),
@@ -146,7 +146,7 @@ async fn labels_cannot_inject_mentions_or_links() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failing_template_is_replaced_by_a_fallback() {
+async fn a_failing_template_is_replaced_by_a_substitute_text() {
     for service in SERVICES.iter().filter(|service| !service.broken.is_empty()) {
         let notification = firing();
         let text = Running::new(service, service.broken, vec![]).await.notified(&notification, "template").await;
@@ -176,7 +176,7 @@ async fn a_rate_limit_delays_and_an_error_with_status_200_fails() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_redirect_loses_is_not_taken_for_delivered() {
+async fn a_redirect_that_drops_the_body_counts_as_a_failure() {
     let elsewhere = Vendor::start(|_| Answer::status(200).body("ok")).await;
     let there = format!("http://{}/login", elsewhere.address);
     for service in &SERVICES {

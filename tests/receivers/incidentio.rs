@@ -51,7 +51,7 @@ async fn too_long_a_message_keeps_its_first_alert_and_all_its_totals() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn its_own_timeout_ends_an_attempt() {
+async fn the_configured_timeout_ends_an_attempt_with_a_retryable_error() {
     let vendor = Vendor::start(|_| Answer::status(202).late(Duration::from_secs(60))).await;
     let list = config(&vendor.address.to_string()).replace("}]", ", timeout: 7s}]");
     let error = build(&list).notify(&firing()).await.unwrap_err();
@@ -63,7 +63,7 @@ async fn its_own_timeout_ends_an_attempt() {
 }
 
 #[tokio::test]
-async fn a_token_file_is_read_when_it_is_built() {
+async fn a_missing_token_file_fails_the_build_of_the_notifier() {
     let list = "incidentio_configs: [{url: 'http://h/', alert_source_token_file: /no/token}]";
     let error = try_build(list).err().unwrap().to_string();
     assert!(error.contains("alert_source_token_file") && error.contains("open /no/token: no such file"), "{error}");

@@ -56,7 +56,7 @@ async fn with_attachments_the_text_is_at_the_top_and_cut() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_priority_keeps_only_what_fits_it() {
+async fn options_that_a_priority_does_not_support_are_left_out() {
     let vendor = vendor().await;
     for (configured, sent) in [
         ("Urgent", json!({"priority": "urgent", "requested_ack": true, "persistent_notifications": true})),

@@ -38,7 +38,7 @@ async fn an_alert_is_created_repeated_and_closed_under_one_alias() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_fields_of_an_alert_have_their_order() {
+async fn all_configured_fields_of_an_alert_are_sent_in_a_fixed_order() {
     let vendor = vendor().await;
     let more = ", message: M, description: D, source: S, details: {job: '{{ .Status }}', x: y}, tags: ' a, b,,c ', \
         note: N, priority: P1, entity: E, actions: 'go', responders: [{name: 'x,y', type: teams}, \
@@ -87,8 +87,8 @@ async fn a_refused_update_only_degrades_the_delivery() {
         .await;
         build(&config_with(&vendor.address.to_string(), ", update_alerts: true")).notify(&notification).await.unwrap();
 
-        let fault = format!("opsgenie did not take an update: unexpected status code {status}: <redacted>");
-        assert_eq!(notification.degradations.text(), Some(fault));
+        let degradation = format!("opsgenie did not take an update: unexpected status code {status}: <redacted>");
+        assert_eq!(notification.degradations.text(), Some(degradation));
         assert_eq!(vendor.seen().len(), 3);
         assert!(vendor.last().uri.contains("/description"));
     }

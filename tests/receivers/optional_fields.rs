@@ -38,7 +38,7 @@ async fn an_invalid_value_becomes_the_most_urgent_that_it_holds_or_the_default()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_blank_value_or_another_spelling_is_no_fault() {
+async fn a_blank_value_or_another_spelling_is_no_degradation() {
     for (priority, wanted) in [("", json!(null)), (" p1 ", json!("P1"))] {
         let running = Running::new(named("opsgenie"), &format!("priority: '{priority}'"), vec![]).await;
         let notification = update();
@@ -68,7 +68,7 @@ async fn a_field_that_is_invalid_or_whose_template_fails_is_left_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_form_has_nothing_that_it_does_not_need() {
+async fn after_two_refusals_the_message_has_no_optional_fields() {
     for (name, settings) in [
         ("slack", "image_url: odd, color: odd, actions: [{type: odd, text: a, url: b}]"),
         ("mattermost", "type: odd, icon_url: odd, fields: [{title: a, value: odd}]"),

@@ -47,7 +47,7 @@ async fn one_incident_is_triggered_updated_and_resolved() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_fields_of_an_event_have_their_order() {
+async fn all_configured_fields_of_an_event_are_sent_in_a_fixed_order() {
     let vendor = vendor().await;
     let more = ", client: C, client_url: 'http://c', description: D, severity: '', source: S, class: cl, \
         component: co, group: g, details: {firing: f, resolved: r, num_firing: '{{ len .Alerts }}', num_resolved: x, \

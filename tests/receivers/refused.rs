@@ -85,7 +85,7 @@ async fn a_chat_gets_the_alerts_without_the_text_or_else_their_name() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn labels_mention_nobody_in_a_plainer_form() {
+async fn labels_mention_nobody_in_a_plain_text_retry() {
     let vendor =
         Vendor::start(|seen| Answer::status(if seen.body.contains("forbidden") { 400 } else { 200 }).body("ok")).await;
     let notifier = build(&format!("slack_configs: [{{api_url: 'http://{}', text: forbidden}}]", vendor.address));
@@ -94,7 +94,7 @@ async fn labels_mention_nobody_in_a_plainer_form() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_the_text_s_fault_fails_with_the_first_answer() {
+async fn a_refusal_that_the_text_did_not_cause_fails_with_the_first_answer() {
     for (list, status, requests) in [
         ("slack_configs: [{api_url: 'URL'}]", 400, 6),
         ("slack_configs: [{api_url: 'URL'}]", 404, 2),
@@ -157,7 +157,7 @@ async fn a_mail_that_was_refused_in_all_forms_is_offered_once_in_each_retry() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_retry_gets_the_plainer_forms_if_its_refusal_is_another_one() {
+async fn a_later_attempt_tries_plain_text_again_if_it_is_refused_with_another_error() {
     // They are answered from the last to the first.
     let statuses = [413, 400, 400, 400].map(Answer::status);
     let running = Running::new(named("discord"), "message: runbook", statuses.to_vec()).await;

@@ -51,7 +51,7 @@ async fn a_good_status_needs_success_in_the_answer() {
 }
 
 #[tokio::test]
-async fn token_files_are_read_when_it_is_built() {
+async fn a_missing_token_file_fails_the_build_of_the_notifier() {
     let list = "rocketchat_configs: [{api_url: 'http://h/', token: t, token_id_file: /no/id}]";
     let error = try_build(list).err().unwrap().to_string();
     assert!(error.contains("token_id_file") && error.contains("open /no/id: no such file"), "{error}");

@@ -122,7 +122,7 @@ async fn vendor_failures_are_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_configured_timeout_is_retried() {
+async fn exceeding_the_configured_timeout_is_a_retryable_error() {
     let vendor = Vendor::start(|_| success().late(Duration::from_secs(100))).await;
     let notifier = build(&config_with(&vendor.address.to_string(), ", timeout: 30s"));
     let error = notifier.notify(&firing()).await.unwrap_err();

@@ -98,7 +98,7 @@ async fn a_token_that_is_no_good_any_more_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_vendor_says_decides() {
+async fn the_vendors_answer_determines_the_retry_and_the_failure_reason() {
     for (answer, again, reason, says) in [
         (said(81013, "user not found"), false, FailureReason::Other, "user not found"),
         (said(40014, "invalid access_token"), false, FailureReason::Other, "invalid access_token"),
@@ -129,7 +129,7 @@ async fn without_a_token_nothing_is_sent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_does_not_come_leaves_it_open() {
+async fn a_missing_answer_is_an_ambiguous_and_retryable_failure() {
     let vendor = vendor(|_| Answer::none()).await;
     let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
     assert_eq!((error.retry, error.progress), (true, Progress::Ambiguous));

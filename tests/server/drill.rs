@@ -176,7 +176,7 @@ fn nothing_is_posted_where_the_alerts_would_reach_people() {
 }
 
 #[test]
-fn a_wrong_line_and_a_node_that_is_down_are_no_verdict() {
+fn invalid_flags_or_an_unreachable_node_give_exit_code_2() {
     let ports = free_ports(2);
     let url = [format!("http://127.0.0.1:{}", ports[1])];
 

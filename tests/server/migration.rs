@@ -171,7 +171,7 @@ tls_client_config: {cert_file: pem, key_file: key, ca_file: pem}
 /// One alert is notified and expires, and the other still waits for its group, when their only Alertmanager ends.
 #[test]
 #[ignore = "long tier"]
-fn alerts_that_only_the_last_alertmanager_had_go_on() {
+fn alerts_that_only_the_last_alertmanager_had_survive_its_replacement() {
     let Some(theirs) = peer("alertmanager") else { return };
     let (hook, dir, ports) = (Hook::start(), tempfile::tempdir().unwrap(), cluster::free_ports(2));
     let config = config(&hook).replace("1h}", "1h, routes: [{matchers: [alertname=Waiting], group_wait: 6s}]}");

@@ -84,7 +84,7 @@ fn a_request_that_is_no_http_is_logged() {
 }
 
 #[test]
-fn alerts_that_give_way_are_logged() {
+fn an_eviction_at_the_memory_limit_is_logged() {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &["--alerts.max-memory=1MB"]);
     let alerts = |name: &str, count: usize| {

@@ -63,21 +63,21 @@ impl Fleet {
     fn churn(&mut self, minute: u64) {
         let shift = usize::try_from(minute % 50).unwrap();
         self.ended.clear();
-        for place in (shift..self.generations.len()).step_by(50) {
-            self.ended.push((place, self.generations[place]));
-            self.generations[place] += 1;
-            self.starts[place] = Utc::now();
+        for index in (shift..self.generations.len()).step_by(50) {
+            self.ended.push((index, self.generations[index]));
+            self.generations[index] += 1;
+            self.starts[index] = Utc::now();
         }
     }
 
-    fn alert(&self, place: usize, generation: u64, ends_at: DateTime<Utc>) -> Value {
+    fn alert(&self, index: usize, generation: u64, ends_at: DateTime<Utc>) -> Value {
         json!({
             "labels": {
-                "alertname": format!("Alert{}", place / PER_GROUP), "severity": "warning", "cluster": "soak",
-                "instance": format!("host-{place}.example.org:9100"), "job": "node", "generation": generation.to_string(),
+                "alertname": format!("Alert{}", index / PER_GROUP), "severity": "warning", "cluster": "soak",
+                "instance": format!("host-{index}.example.org:9100"), "job": "node", "generation": generation.to_string(),
             },
-            "annotations": {"summary": format!("host-{place} is not well"), "description": "It has been so for 5 minutes."},
-            "startsAt": self.starts[place].to_rfc3339(), "endsAt": ends_at.to_rfc3339(),
+            "annotations": {"summary": format!("host-{index} is not well"), "description": "It has been so for 5 minutes."},
+            "startsAt": self.starts[index].to_rfc3339(), "endsAt": ends_at.to_rfc3339(),
             "generatorURL": "http://prometheus.example.org/graph?g0.expr=up+%3D%3D+0",
         })
     }
@@ -85,8 +85,8 @@ impl Fleet {
     /// The bodies of one minute.
     fn bodies(&self, life: TimeDelta) -> Vec<String> {
         let now = Utc::now();
-        let firing = (0..self.generations.len()).map(|place| self.alert(place, self.generations[place], now + life));
-        let ended = self.ended.iter().map(|(place, generation)| self.alert(*place, *generation, now));
+        let firing = (0..self.generations.len()).map(|index| self.alert(index, self.generations[index], now + life));
+        let ended = self.ended.iter().map(|(index, generation)| self.alert(*index, *generation, now));
         let all: Vec<Value> = ended.chain(firing).collect();
         all.chunks(BATCH).map(|batch| Value::from(batch.to_vec()).to_string()).collect()
     }

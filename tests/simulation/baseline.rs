@@ -104,7 +104,7 @@ pub fn check(suite: &str, seeds: &Range<u64>, found: &Findings) {
 }
 
 #[test]
-fn only_what_is_known_by_seed_and_harm_or_by_its_rate_passes() {
+fn a_finding_passes_only_if_the_baseline_lists_it_or_allows_its_rate() {
     let baseline = Baseline::parse("seeds: 0..100\nlate: 1 2 3 4\n");
     let passes = |harm: &str, seeds: Range<u64>| {
         baseline.news(&(0..200), &[(harm.to_owned(), seeds.collect())].into()).is_empty()

@@ -78,14 +78,14 @@ pub fn on_all_processors<J: Send, R: Send>(jobs: Vec<J>, work: impl Fn(J) -> R +
         for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 loop {
-                    let Some((place, job)) = jobs.lock().expect("no panic").next() else { return };
+                    let Some((index, job)) = jobs.lock().expect("no panic").next() else { return };
                     let result = work(job);
-                    done.lock().expect("no panic").push((place, result));
+                    done.lock().expect("no panic").push((index, result));
                 }
             });
         }
     });
     let mut done = done.into_inner().expect("no panic");
-    done.sort_by_key(|(place, _)| *place);
+    done.sort_by_key(|(index, _)| *index);
     done.into_iter().map(|(_, result)| result).collect()
 }

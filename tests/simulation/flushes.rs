@@ -4,7 +4,7 @@
 use crate::{
     receiver::Request,
     scenario::{Ms, SECOND, Scenario},
-    senders::{Facts, Period},
+    senders::{Facts, Firing},
 };
 
 /// The longest delay from a flush to its request, for questions and positions.
@@ -52,15 +52,15 @@ impl Flushes<'_> {
             return true;
         }
 
-        let periods = self.facts.alerts.iter().filter(|alert| alert.group == group).flat_map(|alert| &alert.periods);
-        let mut flushes = periods.filter_map(|period| self.first_flush(period));
+        let firings = self.facts.alerts.iter().filter(|alert| alert.group == group).flat_map(|alert| &alert.firings);
+        let mut flushes = firings.filter_map(|firing| self.first_flush(firing));
         flushes.any(|at| (from..=to.saturating_add(TURNS)).contains(&at))
     }
 
     /// When a group flushes that this firing has opened. An alert that is older than `group_wait` does not wait.
-    fn first_flush(&self, period: &Period) -> Option<Ms> {
-        let accepted = period.accepted.first()?.at;
-        let has_waited = period.starts + self.scenario.group_wait < accepted;
+    fn first_flush(&self, firing: &Firing) -> Option<Ms> {
+        let accepted = firing.accepted.first()?.at;
+        let has_waited = firing.starts + self.scenario.group_wait < accepted;
         Some(if has_waited { accepted } else { accepted + self.scenario.group_wait })
     }
 }
@@ -75,7 +75,7 @@ mod tests {
     use super::next_tick;
 
     #[test]
-    fn ticks_follow_a_notification() {
+    fn ticks_come_at_whole_intervals_after_a_notification() {
         assert_eq!([90, 100, 101, 120, 121].map(|from| next_tick(100, from, 20)), [120, 120, 120, 120, 140]);
     }
 }

@@ -102,7 +102,7 @@ impl Knowledge<'_> {
     /// Whether the sender's copy of the alert has run out since `since` for lack of posts, and was then posted again.
     /// It cannot tell that from a new firing.
     pub fn has_run_out(&self, decider: &Request, status: &Status, since: Ms) -> bool {
-        let posts = &self.facts.alerts[status.alert].periods[status.period as usize].accepted;
+        let posts = &self.facts.alerts[status.alert].firings[status.period as usize].accepted;
 
         posts.iter().filter(|post| (since..decider.sent).contains(&post.at)).any(|again| {
             let then = Request { sent: again.at, ..decider.clone() };
@@ -154,7 +154,7 @@ impl Knowledge<'_> {
     /// Whether it could know that this alert fires.
     pub fn of_firing(&self, decider: &Request, alert: usize) -> bool {
         let firing_at = self.facts.firing_at(alert, decider.sent);
-        let posts = firing_at.into_iter().flat_map(|(_, period)| &period.accepted);
+        let posts = firing_at.into_iter().flat_map(|(_, firing)| &firing.accepted);
         self.of_posts(decider, posts.filter(|post| decider.sent < post.ends_at))
     }
 
@@ -177,30 +177,30 @@ impl Knowledge<'_> {
 
     /// Whether the node could know from a post that what it calls firing is over.
     fn of_own_end(&self, decider: &Request, status: &Status) -> bool {
-        let periods = &self.facts.alerts[status.alert].periods;
-        let Some(period) = periods.get(status.period as usize) else { return false };
+        let firings = &self.facts.alerts[status.alert].firings;
+        let Some(firing) = firings.get(status.period as usize) else { return false };
 
         // A node with a slow clock takes an end in its future for a firing.
         let is_plain = |end: &&Accepted| end.ends_at + self.behind(end) <= end.at && !self.is_blurred(end);
-        status.firing && self.of_posts(decider, period.ended.iter().filter(is_plain))
+        status.firing && self.of_posts(decider, firing.ended.iter().filter(is_plain))
     }
 
     fn of_later_firing(&self, decider: &Request, status: &Status) -> bool {
-        let periods = &self.facts.alerts[status.alert].periods;
-        let later = periods.iter().skip(status.period as usize + 1).flat_map(|period| &period.accepted);
+        let firings = &self.facts.alerts[status.alert].firings;
+        let later = firings.iter().skip(status.period as usize + 1).flat_map(|firing| &firing.accepted);
         self.of_posts(decider, later)
     }
 
     /// Whether an Alertmanager's newer notification cannot show that this status is outdated, because its entry does
     /// not say which firing it is about.
     pub fn is_undecidable(&self, decider: &Request, status: &Status, newer: &Request) -> bool {
-        let periods = &self.facts.alerts[status.alert].periods[status.period as usize..];
-        let later = periods[1..].iter().flat_map(|period| period.accepted.iter().chain(&period.ended));
+        let firings = &self.facts.alerts[status.alert].firings[status.period as usize..];
+        let later = firings[1..].iter().flat_map(|firing| firing.accepted.iter().chain(&firing.ended));
         if !self.is_alertmanager(newer) || self.of_posts(decider, later) {
             return false;
         }
 
-        !status.firing || self.is_misled(decider, &periods[0].ended)
+        !status.firing || self.is_misled(decider, &firings[0].ended)
     }
 
     /// Whether the node has these ends only from peers that took them, in the backlog of a pause, for firing posts.

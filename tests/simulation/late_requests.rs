@@ -4,11 +4,11 @@ use crate::{
     faults::Act,
     run,
     scenario::{CLASSES, Class, Fault, Ms, SECOND, Scenario, Together},
-    senders::{AlertLife, Period, Truth},
+    senders::{AlertLife, Firing, Truth},
 };
 
 fn alert(starts: Ms, ends: Ms) -> AlertLife {
-    AlertLife { group: 0, periods: vec![Period { starts, ends, is_explicit: true, accepted: vec![], ended: vec![] }] }
+    AlertLife { group: 0, firings: vec![Firing { starts, ends, is_explicit: true, accepted: vec![], ended: vec![] }] }
 }
 
 /// The group is flushed at 11 and 31, and its first alert ends at 16. The first node is off the network from 20 to 42.

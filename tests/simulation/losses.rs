@@ -11,7 +11,7 @@ use crate::{
     paths::Process,
     receiver::{End, Request, Status},
     scenario::{Ms, SECOND, Scenario},
-    senders::{AlertLife, Facts, Period},
+    senders::{AlertLife, Facts, Firing},
 };
 
 /// How long a node needs to find its peers after a start or a pause.
@@ -86,14 +86,14 @@ impl Course<'_> {
 
     /// Checks that each firing that was due is notified, or a later one in its place.
     fn losses(&mut self) {
-        for (number, period) in self.life.periods.iter().enumerate() {
+        for (number, firing) in self.life.firings.iter().enumerate() {
             let was_told = self.notified.iter().any(|told| told.status.period as usize == number);
-            if was_told || !self.was_due(period) {
+            if was_told || !self.was_due(firing) {
                 continue;
             }
 
             let was_later_told = self.notified.iter().any(|told| told.status.period as usize > number);
-            if was_later_told || self.was_given_up(number, period) {
+            if was_later_told || self.was_given_up(number, firing) {
                 self.verdict.coalesced += 1;
             } else {
                 self.violation(format!("LOST a{}.{number} was never told", self.alert));
@@ -103,7 +103,7 @@ impl Course<'_> {
 
     /// Whether Alertmanager gives the firing up too: the request of its last flush was refused for good, or the retries
     /// of that flush have failed until the next one, which comes after the firing's end.
-    fn was_given_up(&self, number: usize, period: &Period) -> bool {
+    fn was_given_up(&self, number: usize, firing: &Firing) -> bool {
         let is_it = |status: &Status| status.firing && (status.alert, status.period as usize) == (self.alert, number);
         let of_integration = self.requests.iter().filter(|request| request.integration == self.integration);
         let failed: Vec<&Request> = of_integration.filter(|request| request.statuses.iter().any(is_it)).collect();
@@ -111,31 +111,31 @@ impl Course<'_> {
 
         let interval = self.scenario.group_interval;
         // The first request may have waited for its turn.
-        let next_flush = period.ends.max((first.sent + interval).saturating_sub(TURNS));
+        let next_flush = firing.ends.max((first.sent + interval).saturating_sub(TURNS));
 
         failed.iter().any(|request| match request.end() {
-            Some(End::Denied) => request.sent + interval >= period.ends,
+            Some(End::Denied) => request.sent + interval >= firing.ends,
             _ => request.until() >= next_flush,
         })
     }
 
     /// Whether a flush must have seen this firing, on a node that runs, and found that the receiver does not know.
-    fn was_due(&self, period: &Period) -> bool {
-        if self.was_quiet(period.starts, period.ends) {
+    fn was_due(&self, firing: &Firing) -> bool {
+        if self.was_quiet(firing.starts, firing.ends) {
             return false;
         }
 
-        let mut processes: Vec<Process> = period.accepted.iter().map(|post| post.process()).collect();
+        let mut processes: Vec<Process> = firing.accepted.iter().map(|post| post.process()).collect();
         processes.sort_unstable();
         processes.dedup();
         processes.retain(|process| !self.facts.paths.is_alertmanager(*process));
 
-        processes.into_iter().any(|process| self.was_due_on(process, period))
+        processes.into_iter().any(|process| self.was_due_on(process, firing))
     }
 
-    fn was_due_on(&self, process: Process, period: &Period) -> bool {
-        let Some(first) = period.accepted.iter().find(|post| post.process() == process) else { return false };
-        let until = period.ends.min(self.deadline());
+    fn was_due_on(&self, process: Process, firing: &Firing) -> bool {
+        let Some(first) = firing.accepted.iter().find(|post| post.process() == process) else { return false };
+        let until = firing.ends.min(self.deadline());
 
         self.facts.paths.runs(process).into_iter().any(|(from, to)| {
             let ready = (from + SETTLED).max(first.at);
@@ -170,7 +170,7 @@ impl Course<'_> {
 
     /// Checks the final status at the receiver.
     fn end(&mut self) {
-        let Some(last) = self.life.periods.last() else { return };
+        let Some(last) = self.life.firings.last() else { return };
         let Some(Told { status, .. }) = self.notified.last() else { return };
         let Some(accepted) = last.accepted.first() else { return };
 
@@ -194,17 +194,17 @@ impl Course<'_> {
     }
 
     /// Whether no Carillon node that runs at the end could know both the alert's state and its last notification.
-    fn was_lost_by_alertmanager(&self, period: &Period) -> bool {
+    fn was_lost_by_alertmanager(&self, firing: &Firing) -> bool {
         if !self.scenario.class.migration {
             return false;
         }
 
         let of_alert = self.requests.iter().filter(|request| self.includes(request));
         let Some(last) = of_alert.max_by_key(|request| request.taken) else { return false };
-        !self.facts.paths.processes().into_iter().any(|process| self.could_correct(process, period, last))
+        !self.facts.paths.processes().into_iter().any(|process| self.could_correct(process, firing, last))
     }
 
-    fn could_correct(&self, process: Process, period: &Period, last: &Request) -> bool {
+    fn could_correct(&self, process: Process, firing: &Firing, last: &Request) -> bool {
         let paths = &self.facts.paths;
         let runs_at_end = paths.runs(process).last().is_some_and(|(_, until)| *until > self.scenario.end);
         if paths.is_alertmanager(process) || !runs_at_end {
@@ -213,7 +213,7 @@ impl Course<'_> {
 
         let (node, life) = process;
         let correction = Request { node, life, sent: self.scenario.end, ..last.clone() };
-        let posts = if period.ends == Ms::MAX { &period.accepted } else { &period.ended };
+        let posts = if firing.ends == Ms::MAX { &firing.accepted } else { &firing.ended };
 
         let knowledge = Knowledge { facts: self.facts, requests: self.requests, scenario: self.scenario };
         knowledge.of_posts(&correction, posts.iter()) && knowledge.of_request(&correction, last)

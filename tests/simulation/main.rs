@@ -238,7 +238,7 @@ fn findings(children: &[Child]) -> baseline::Findings {
 }
 
 #[test]
-fn nodes_that_do_not_talk_are_found_out() {
+fn the_judge_fails_nodes_that_do_not_communicate() {
     let (table, failed) = simulate_all(0..2, Together::Not, MINUTES_MIN);
     assert!(!baseline::Baseline::of("faults").news(&(0..2), &findings(&failed)).is_empty());
     let sums = simulate_some(Together::Not, "steady", 0..1);
@@ -268,7 +268,7 @@ fn nodes_that_only_wait_for_their_turn_repeat_each_other_and_say_what_is_not_tru
 }
 
 #[test]
-fn a_rule_that_is_taken_away_is_missed() {
+fn disabling_a_cluster_rule_causes_more_wrong_messages() {
     type Figure = fn(&Line) -> u64;
     let cases: [(Without, &str, std::ops::Range<u64>, Figure); 4] = [
         (Without::Asking, "slow", 0..1, |line| line.duplicates),
@@ -319,7 +319,7 @@ fn acknowledgements_and_expected_alerts_survive_kills() {
 }
 
 #[test]
-fn a_seed_replays_exactly() {
+fn two_runs_with_the_same_seed_are_identical() {
     let marks = |seed| [0, 0].map(|_| simulate(seed, Together::Cluster, MINUTES_MIN, false).line.map(|line| line.mark));
     let [first, again] = marks(2);
     assert!(first.is_some() && first == again, "{first:?} and {again:?}");

@@ -20,14 +20,14 @@ const BACK_OFF: Ms = 30 * SECOND;
 pub fn check(knowledge: Knowledge<'_>, verdict: &mut Verdict) {
     let taken = judge::taken(knowledge.requests);
 
-    for (place, id) in taken.iter().enumerate() {
+    for (index, id) in taken.iter().enumerate() {
         let message = &knowledge.requests[*id];
         let Some(closed_at) = message.taken else { continue };
         if !message.closes_incident() {
             continue;
         }
 
-        let mut later = taken[place + 1..].iter().map(|id| &knowledge.requests[*id]);
+        let mut later = taken[index + 1..].iter().map(|id| &knowledge.requests[*id]);
         let next = later.find(|other| knowledge.share_entry(message, other));
         let until = next.and_then(|next| next.taken).unwrap_or(knowledge.scenario.end);
 
@@ -65,10 +65,10 @@ impl ClosedIncident<'_> {
 
     /// The end of the first wait for a page, counted from a post, in which the alert fires and nothing is in the way.
     fn deadline_of(&self, alert: usize) -> Option<Ms> {
-        self.knowledge.facts.alerts[alert].periods.iter().find_map(|period| {
-            let waits = period.accepted.iter().map(|post| post.at..post.at + self.time_to_page());
+        self.knowledge.facts.alerts[alert].firings.iter().find_map(|firing| {
+            let waits = firing.accepted.iter().map(|post| post.at..post.at + self.time_to_page());
             waits
-                .filter(|wait| self.span.start <= wait.start && wait.end <= self.span.end.min(period.ends))
+                .filter(|wait| self.span.start <= wait.start && wait.end <= self.span.end.min(firing.ends))
                 .find(|wait| !self.is_muted(alert, wait) && !self.has_fault(wait) && !self.awaits_request(wait))
                 .map(|wait| wait.end)
         })
@@ -124,15 +124,15 @@ mod tests {
         process::wall,
         receiver::Status,
         scenario::{CLASSES, Scenario, Together},
-        senders::{Accepted, AlertLife, Facts, Period},
+        senders::{Accepted, AlertLife, Facts, Firing},
     };
 
     /// One node runs. Alert 0 is over, and alert 1 of the same group is posted every 10 s.
     fn facts() -> Facts {
         let post = |turn: u64| Accepted { at: turn * 10 * SECOND, node: 0, life: 1, ends_at: Ms::MAX };
         let accepted = (0..60).map(post).collect();
-        let firing = Period { starts: 0, ends: Ms::MAX, is_explicit: true, accepted, ended: vec![] };
-        let alerts = [vec![], vec![firing]].map(|periods| AlertLife { group: 0, periods }).into();
+        let firing = Firing { starts: 0, ends: Ms::MAX, is_explicit: true, accepted, ended: vec![] };
+        let alerts = [vec![], vec![firing]].map(|firings| AlertLife { group: 0, firings }).into();
 
         let mut facts = Facts { alerts, ..Facts::default() };
         let lives = vec![Some(1)];

@@ -277,7 +277,7 @@ mod tests {
     const APART: &[(usize, usize)] = &[(0, 1), (0, 2)];
 
     #[test]
-    fn news_needs_the_time_of_a_packet() {
+    fn state_reaches_a_peer_only_after_the_latency_of_a_packet() {
         let paths = course(vec![(0, network(ALL, &[]))]);
         assert!(!paths.reaches((0, 1), 5000, (1, 1), 5049));
         assert!(paths.reaches((0, 1), 5000, (1, 1), 5050));
@@ -293,14 +293,14 @@ mod tests {
     }
 
     #[test]
-    fn after_a_heal_nodes_have_to_find_each_other() {
+    fn after_a_heal_state_arrives_only_once_the_nodes_have_reconnected() {
         let paths = course(vec![(0, network(ALL, APART)), (9000, network(ALL, &[]))]);
         assert!(!paths.reaches((0, 1), 5000, (1, 1), 9000 + MARGIN + TRAVEL - 1));
         assert!(paths.reaches((0, 1), 5000, (1, 1), 9000 + MARGIN + TRAVEL));
     }
 
     #[test]
-    fn a_third_node_passes_it_on() {
+    fn a_third_node_relays_state_around_a_cut_link() {
         let paths = course(vec![(0, network(ALL, &[(0, 1)]))]);
         assert!(!paths.reaches((0, 1), 5000, (1, 1), 5099));
         assert!(paths.reaches((0, 1), 5000, (1, 1), 5100));

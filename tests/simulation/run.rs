@@ -450,7 +450,12 @@ impl Run {
                 let labels = post.labels.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
                 let (starts_at, ends_at) = (Some(posted.starts_at.cast_signed()), Some(posted.ends_at.cast_signed()));
                 life.inside(|| {
-                    alertmanager.post(&Post { labels: Arc::new(labels), note: posted.period, starts_at, ends_at })
+                    alertmanager.post(&Post {
+                        labels: Arc::new(labels),
+                        note: posted.firing_number,
+                        starts_at,
+                        ends_at,
+                    })
                 });
             }
         } else {
@@ -461,11 +466,11 @@ impl Run {
         let mut news = Vec::new();
         for posted in posted {
             let accepted = Accepted { at, node, life: lives, ends_at: posted.ends_at };
-            let period = &mut facts.alerts[posted.alert].periods[posted.period];
-            let list = if posted.is_end { &mut period.ended } else { &mut period.accepted };
+            let firing = &mut facts.alerts[posted.alert].firings[posted.firing_number];
+            let list = if posted.is_end { &mut firing.ended } else { &mut firing.accepted };
             if list.is_empty() {
                 let what = if posted.is_end { "is over" } else { "fires" };
-                news.push(format!("a{}.{} {what} (posted to n{node})", posted.alert, posted.period));
+                news.push(format!("a{}.{} {what} (posted to n{node})", posted.alert, posted.firing_number));
             }
             list.push(accepted);
         }
@@ -481,7 +486,8 @@ impl Run {
         let returns = facts.on_call.outages.iter().map(|outage| outage.end);
         let starts_at = returns.filter(|at| *at <= self.now).max().unwrap_or(0);
         let ends_at = self.now + self.scenario().life();
-        let post = [to_post(&PostedAlert { alert: WATCHDOG, period: 0, starts_at, ends_at, is_end: false }, &facts)];
+        let post =
+            [to_post(&PostedAlert { alert: WATCHDOG, firing_number: 0, starts_at, ends_at, is_end: false }, &facts)];
         for node in &self.nodes {
             if let Some((life, program)) = node.life.as_ref().zip(node.program()) {
                 life.inside(|| program.api.intake.accept(&post, program.api.clock.now()));
@@ -608,7 +614,7 @@ fn to_post(posted: &PostedAlert, facts: &Facts) -> Posted<'static> {
     Posted {
         fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
         labels,
-        annotations: vec![("period".into(), text(posted.period))],
+        annotations: vec![("period".into(), text(posted.firing_number))],
         // Every third alert comes from a script.
         generator_url: if posted.alert % 3 == 2 { "" } else { "http://prometheus/graph" }.into(),
         starts_at: wall(posted.starts_at),

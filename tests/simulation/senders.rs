@@ -29,7 +29,7 @@ impl Accepted {
 
 /// One firing of an alert.
 #[derive(Clone, Debug)]
-pub struct Period {
+pub struct Firing {
     pub starts: Ms,
     /// `Ms::MAX`: it fires to the end of the run.
     pub ends: Ms,
@@ -43,7 +43,7 @@ pub struct Period {
 #[derive(Clone, Debug)]
 pub struct AlertLife {
     pub group: usize,
-    pub periods: Vec<Period>,
+    pub firings: Vec<Firing>,
 }
 
 /// A silence that somebody got a 200 for.
@@ -88,12 +88,12 @@ impl Truth {
         let rng = &mut Rng::new(scenario.seed, 3);
         let count = scenario.groups * scenario.alerts_per_group;
         let mut alerts: Vec<_> =
-            (0..count).map(|i| AlertLife { group: i % scenario.groups, periods: vec![] }).collect();
+            (0..count).map(|i| AlertLife { group: i % scenario.groups, firings: vec![] }).collect();
 
         if scenario.class.successive {
             (0..scenario.groups).for_each(|group| draw_succession(scenario, group, &mut alerts, rng));
         } else {
-            alerts.iter_mut().for_each(|alert| alert.periods = periods(scenario, rng));
+            alerts.iter_mut().for_each(|alert| alert.firings = firings(scenario, rng));
         }
         Truth(Arc::new(Mutex::new(Facts { alerts, on_call: OnCall::drawn(scenario), ..Facts::default() })))
     }
@@ -108,28 +108,28 @@ fn draw_succession(scenario: &Scenario, group: usize, alerts: &mut [AlertLife], 
         }
 
         let ends = starts + rng.between(15 * SECOND, 180 * SECOND);
-        alerts[alert].periods.push(Period { starts, ends, is_explicit: true, accepted: vec![], ended: vec![] });
+        alerts[alert].firings.push(Firing { starts, ends, is_explicit: true, accepted: vec![], ended: vec![] });
         starts = ends + rng.between(5 * SECOND, scenario.group_interval);
     }
 }
 
-fn periods(scenario: &Scenario, rng: &mut Rng) -> Vec<Period> {
-    let mut periods = Vec::new();
+fn firings(scenario: &Scenario, rng: &mut Rng) -> Vec<Firing> {
+    let mut firings = Vec::new();
     let mut at = rng.between(500, 60 * SECOND);
     while at < scenario.calm_from {
         let lasts =
             if rng.chance(20) { rng.between(SECOND, 15 * SECOND) } else { rng.between(15 * SECOND, 120 * SECOND) };
         let is_explicit = rng.chance(85);
-        periods.push(Period { starts: at, ends: at + lasts, is_explicit, accepted: vec![], ended: vec![] });
+        firings.push(Firing { starts: at, ends: at + lasts, is_explicit, accepted: vec![], ended: vec![] });
         let silent = if is_explicit { 0 } else { scenario.life() + 35 * SECOND };
         at += lasts + silent + rng.between(5 * SECOND, 90 * SECOND);
     }
-    if let Some(last) = periods.last_mut()
+    if let Some(last) = firings.last_mut()
         && rng.chance(50)
     {
         last.ends = Ms::MAX;
     }
-    periods
+    firings
 }
 
 impl Facts {
@@ -141,8 +141,8 @@ impl Facts {
     }
 
     /// Returns the firing of `alert` that is active at `at`, with its number.
-    pub fn firing_at(&self, alert: usize, at: Ms) -> Option<(usize, &Period)> {
-        self.alerts[alert].periods.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
+    pub fn firing_at(&self, alert: usize, at: Ms) -> Option<(usize, &Firing)> {
+        self.alerts[alert].firings.iter().enumerate().find(|(_, p)| p.starts <= at && at < p.ends)
     }
 }
 
@@ -150,7 +150,7 @@ impl Facts {
 #[derive(Clone, Copy, Debug)]
 pub struct PostedAlert {
     pub alert: usize,
-    pub period: usize,
+    pub firing_number: usize,
     pub starts_at: Ms,
     pub ends_at: Ms,
     pub is_end: bool,
@@ -163,13 +163,14 @@ const REPEATED: Ms = 90 * SECOND;
 pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<PostedAlert> {
     let mut all = Vec::new();
     for (alert, life) in facts.alerts.iter().enumerate() {
-        let newest = life.periods.iter().enumerate().rev().find(|(_, period)| period.starts <= now);
-        let Some((number, period)) = newest else { continue };
-        let posted = |ends_at, is_end| PostedAlert { alert, period: number, starts_at: period.starts, ends_at, is_end };
-        if now < period.ends {
+        let newest = life.firings.iter().enumerate().rev().find(|(_, firing)| firing.starts <= now);
+        let Some((number, firing)) = newest else { continue };
+        let posted =
+            |ends_at, is_end| PostedAlert { alert, firing_number: number, starts_at: firing.starts, ends_at, is_end };
+        if now < firing.ends {
             all.push(posted(now + scenario.life(), false));
-        } else if period.is_explicit && now < period.ends + REPEATED {
-            all.push(posted(period.ends, true));
+        } else if firing.is_explicit && now < firing.ends + REPEATED {
+            all.push(posted(firing.ends, true));
         }
     }
     all
@@ -177,8 +178,8 @@ pub fn post(facts: &Facts, scenario: &Scenario, now: Ms) -> Vec<PostedAlert> {
 
 /// The times at which an alert starts or ends.
 pub fn changes(facts: &Facts) -> Vec<Ms> {
-    let of = |p: &Period| [Some(p.starts), Some(p.ends).filter(|end| p.is_explicit && *end < Ms::MAX)];
-    let mut all: Vec<Ms> = facts.alerts.iter().flat_map(|a| a.periods.iter().flat_map(of).flatten()).collect();
+    let of = |p: &Firing| [Some(p.starts), Some(p.ends).filter(|end| p.is_explicit && *end < Ms::MAX)];
+    let mut all: Vec<Ms> = facts.alerts.iter().flat_map(|a| a.firings.iter().flat_map(of).flatten()).collect();
     all.sort_unstable();
     all
 }

@@ -104,8 +104,8 @@ impl Line {
     fn delay(&self, percent: usize) -> String {
         let mut delays = self.delays.clone();
         delays.sort_unstable();
-        let place = (delays.len() * percent / 100).min(delays.len().saturating_sub(1));
-        delays.get(place).map_or_else(|| "-".to_owned(), |ms| format!("{}.{}", ms / 1000, ms % 1000 / 100))
+        let index = (delays.len() * percent / 100).min(delays.len().saturating_sub(1));
+        delays.get(index).map_or_else(|| "-".to_owned(), |ms| format!("{}.{}", ms / 1000, ms % 1000 / 100))
     }
 }
 

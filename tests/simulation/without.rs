@@ -111,10 +111,10 @@ impl Neighbours for Lacking {
     }
 
     fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts {
-        let outlook = self.whole.peer_attempts(key, log_count);
+        let peer_attempts = self.whole.peer_attempts(key, log_count);
         PeerAttempts {
-            ends_wait_until: outlook.ends_wait_until.filter(|_| self.without != Without::Questions),
-            ..outlook
+            ends_wait_until: peer_attempts.ends_wait_until.filter(|_| self.without != Without::Questions),
+            ..peer_attempts
         }
     }
 

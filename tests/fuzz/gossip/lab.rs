@@ -254,17 +254,17 @@ impl Lab {
 
     /// Rejected and malformed messages, summed over all nodes.
     pub fn counted(&self) -> u64 {
-        self.nodes.iter().map(|node| self.strangers(&node.metrics) + node.metrics.malformed_total.get()).sum()
+        self.nodes.iter().map(|node| self.rejected_by(&node.metrics) + node.metrics.malformed_total.get()).sum()
     }
 
-    fn strangers(&self, metrics: &ClusterMetrics) -> u64 {
+    fn rejected_by(&self, metrics: &ClusterMetrics) -> u64 {
         let reasons = ["foreign", "label", "seal", "version"];
         reasons.iter().map(|reason| metrics.strangers_total.with_label_values(&[reason]).get()).sum()
     }
 
     /// The number of packets rejected for their header or their encryption.
-    pub fn strangers_total(&self) -> u64 {
-        self.nodes.iter().map(|node| self.strangers(&node.metrics)).sum()
+    pub fn rejected_total(&self) -> u64 {
+        self.nodes.iter().map(|node| self.rejected_by(&node.metrics)).sum()
     }
 
     fn views(&self) -> Vec<View> {

@@ -193,12 +193,12 @@ impl<const SEALED: bool> Target for Packets<SEALED> {
     fn run(&mut self, case: &Case) -> bool {
         let Packets(attack) = self;
         let (to, packet) = attack.packet(case);
-        let (counted, strangers, panics) = (attack.lab.counted(), attack.lab.strangers_total(), panics_here());
+        let (counted, rejected, panics) = (attack.lab.counted(), attack.lab.rejected_total(), panics_here());
         attack.lab.inside(async { attack.lab.socket.send(to, &packet) }).expect("the network takes it");
         attack.lab.advance(Duration::from_millis(4));
         let was_counted = attack.lab.counted() > counted;
         if SEALED {
-            assert_eq!(attack.lab.strangers_total(), strangers + 1, "{}: each stranger counts as one", case.kind);
+            assert_eq!(attack.lab.rejected_total(), rejected + 1, "{}: each stranger counts as one", case.kind);
         }
         attack.check(panics);
         !was_counted

@@ -102,7 +102,7 @@ async fn matrix_follows_the_limit_of_its_server() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_parts_fail_with_their_message() {
+async fn all_merged_notifications_fail_if_their_shared_message_fails() {
     let mock = Mock::start(DingTalk).await;
     mock.vendor.answer_with(|_| DingTalk.code(-1, "busy"));
     let (notifier, a, b) = (mock.notifier(""), group("A"), group("B"));

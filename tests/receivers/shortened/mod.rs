@@ -132,7 +132,7 @@ async fn the_note_names_the_firing_alerts_if_the_resolved_ones_are_counted() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn of_a_last_line_that_names_an_alert_the_mention_stays() {
+async fn a_last_line_that_names_a_cut_alert_keeps_only_its_mention() {
     let call = MENTION.replace("wake oncall", "@oncall, look at {{ .Labels.instance }}");
     let text = sent("telegram", &format!("message: '{LIST}{call}'"), &outage(200)).await;
     assert!(text.contains("\n@oncall\n") && !text.contains("host0199"), "{text}");

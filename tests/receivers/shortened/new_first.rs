@@ -51,7 +51,7 @@ async fn a_users_text_names_the_new_alert_and_counts_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_plainer_form_and_a_fallback_name_the_new_alert() {
+async fn a_plain_text_retry_and_a_substitute_text_name_the_new_alert() {
     for (name, key) in TEXTS {
         for (form, count) in [(Form::Plain, 18), (Form::Plain, 30), (Form::Configured, 18), (Form::Configured, 30)] {
             let notification = Notification { form, ..joined(count) };
@@ -75,7 +75,7 @@ async fn a_text_that_fits_keeps_its_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_cut_of_a_refused_text_is_forgotten() {
+async fn no_alert_is_reported_as_cut_if_the_shortened_text_was_refused() {
     let notification = joined(8);
     let settings = format!("message: '{LIST}{LIST}'");
     let discord = Running::new(named("discord"), &settings, vec![Answer::status(400)]).await;

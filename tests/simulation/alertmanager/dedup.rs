@@ -7,7 +7,7 @@ use super::{
         CurrentContent, EndOnce, EndsPassSilences, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
     },
     Differences, State,
-    differences::Told,
+    differences::Notified,
     flush::{Batch, Flush},
     records::{Entry, Records},
 };
@@ -35,14 +35,14 @@ pub enum Attempt {
 impl Alertmanager {
     /// Compares the batch with the log. `None` if there is nothing to send.
     pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt) -> Option<Due> {
-        let State { records, told, groups, .. } = &mut *self.state.lock();
+        let State { records, notified, groups, .. } = &mut *self.state.lock();
         let mut comparison = Comparison {
             flush,
             index,
             differences: self.differences,
             records,
             logged: last_entry(records, flush, index),
-            told: told.entry(flush.destination(index)).or_default(),
+            notified: notified.entry(flush.destination(index)).or_default(),
             now: self.now(),
         };
 
@@ -66,7 +66,7 @@ impl Alertmanager {
     pub(super) fn is_in_last_message(&self, flush: &Flush<'_>, index: usize, firing: &Alert) -> bool {
         let state = self.state.lock();
         let logged = last_entry(&state.records, flush, index);
-        has_as_firing(logged, firing) && !state.told[&flush.destination(index)].is_after_end(firing)
+        has_as_firing(logged, firing) && !state.notified[&flush.destination(index)].is_after_end(firing)
     }
 
     pub(super) fn is_repeat_due(&self, flush: &Flush<'_>, index: usize) -> bool {
@@ -79,16 +79,16 @@ impl Alertmanager {
         let state = &mut *self.state.lock();
         let now = self.now();
 
-        let told = state.told_mut(flush, index);
+        let notified = state.notified_mut(flush, index);
         for (alert, fires) in batch {
             if *fires {
-                told.open.insert(alert.hash, now);
-                told.ended.remove(&alert.hash);
-                told.ends.remove(&alert.hash);
-                told.owed.remove(&(flush.tick, alert.hash));
+                notified.open.insert(alert.hash, now);
+                notified.ended.remove(&alert.hash);
+                notified.ends.remove(&alert.hash);
+                notified.undelivered.remove(&(flush.tick, alert.hash));
             } else {
-                told.open.remove(&alert.hash);
-                told.ends.insert(alert.hash, alert.came_at);
+                notified.open.remove(&alert.hash);
+                notified.ends.insert(alert.hash, alert.came_at);
             }
         }
 
@@ -109,20 +109,20 @@ struct Comparison<'a> {
     records: &'a Records,
     /// The entry of the last message.
     logged: Option<&'a Entry>,
-    told: &'a mut Told,
+    notified: &'a mut Notified,
     now: Wall,
 }
 
 impl Comparison<'_> {
     /// What the switches make of the batch. Without any, it stays as it is.
     fn content(&mut self, mut batch: Batch, attempt: Attempt) -> Batch {
-        batch.retain(|(alert, _)| !self.passes_silence(alert) || self.told.is_open(alert));
+        batch.retain(|(alert, _)| !self.passes_silence(alert) || self.notified.is_open(alert));
 
         if self.differences.has(CurrentContent) {
-            self.keep_owed_firings(&mut batch, attempt);
+            self.keep_undelivered_firings(&mut batch, attempt);
         }
         if self.differences.has(EndOnce) {
-            batch.retain(|(alert, fires)| *fires || !self.told.has_end_of(alert));
+            batch.retain(|(alert, fires)| *fires || !self.notified.has_end_of(alert));
         }
         batch
     }
@@ -134,19 +134,19 @@ impl Comparison<'_> {
 
     /// For [`EndsPassSilences`]: whether a muted alert that fires holds back a message with only these `ends`.
     fn keeps_incident_open(&self, firing: &Alert, ends: &Batch) -> bool {
-        self.told.is_open(firing) && ends.iter().all(|(end, _)| self.passes_silence(end))
+        self.notified.is_open(firing) && ends.iter().all(|(end, _)| self.passes_silence(end))
     }
 
     /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
-    fn keep_owed_firings(&mut self, batch: &mut Batch, attempt: Attempt) {
+    fn keep_undelivered_firings(&mut self, batch: &mut Batch, attempt: Attempt) {
         for (alert, fires) in batch {
             let firing = (self.flush.tick, alert.hash);
-            let is_new = !has_as_firing(self.logged, alert) || self.told.is_after_end(alert);
+            let is_new = !has_as_firing(self.logged, alert) || self.notified.is_after_end(alert);
             if attempt == Attempt::First && *fires && is_new {
-                self.told.owed.insert(firing);
+                self.notified.undelivered.insert(firing);
             }
 
-            if self.told.owed.contains(&firing) && !self.passes_silence(alert) {
+            if self.notified.undelivered.contains(&firing) && !self.passes_silence(alert) {
                 *fires = true;
             }
         }
@@ -182,11 +182,11 @@ impl Comparison<'_> {
     }
 
     fn is_new_firing(&self, alert: &Alert) -> bool {
-        self.differences.has(NewFiring) && self.told.is_after_end(alert)
+        self.differences.has(NewFiring) && self.notified.is_after_end(alert)
     }
 
     fn is_awaited_end(&self, alert: &Alert) -> bool {
-        self.differences.has(ResolvedAfterMute) && self.flush.sends_resolved(self.index) && self.told.is_open(alert)
+        self.differences.has(ResolvedAfterMute) && self.flush.sends_resolved(self.index) && self.notified.is_open(alert)
     }
 
     /// Whether a silence of at least `group_interval` has ended lately, and after the alert was last notified.
@@ -194,7 +194,7 @@ impl Comparison<'_> {
         if !self.differences.has(ReminderAfterSilence) {
             return false;
         }
-        let Some(&notified_at) = self.told.open.get(&alert.hash) else {
+        let Some(&notified_at) = self.notified.open.get(&alert.hash) else {
             return false;
         };
 

@@ -79,7 +79,7 @@ impl Differences {
 
 /// What the switches remember of one group and integration, beyond its last message. Alerts are named by their hashes.
 #[derive(Default)]
-pub struct Told {
+pub struct Notified {
     /// The alerts that the receiver got last as firing, each with the time.
     pub open: BTreeMap<u64, Wall>,
     /// A flush has seen these alerts resolved since the receiver got them as firing, each with its time.
@@ -89,10 +89,10 @@ pub struct Told {
     /// The alerts that the receiver got last as resolved, each with the time at which that firing came.
     pub ends: BTreeMap<u64, Wall>,
     /// The new firings that are not delivered yet, each with the time of the flush that found it.
-    pub owed: BTreeSet<(Wall, u64)>,
+    pub undelivered: BTreeSet<(Wall, u64)>,
 }
 
-impl Told {
+impl Notified {
     /// Whether the receiver got the alert last as firing.
     pub fn is_open(&self, alert: &Alert) -> bool {
         self.open.contains_key(&alert.hash)

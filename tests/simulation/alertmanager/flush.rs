@@ -10,7 +10,7 @@ use super::{
     Alert, Alertmanager,
     Difference::{EndsPassSilences, NewAlertWhileMuted},
     State,
-    differences::Told,
+    differences::Notified,
     groups::GroupId,
 };
 use crate::{
@@ -59,8 +59,8 @@ impl State {
         self.alerts.inhibit(&alert.labels, &flush.config.inhibit, now) || self.records.is_silenced(&alert.labels, now)
     }
 
-    pub(super) fn told_mut(&mut self, flush: &Flush<'_>, index: usize) -> &mut Told {
-        self.told.entry(flush.destination(index)).or_default()
+    pub(super) fn notified_mut(&mut self, flush: &Flush<'_>, index: usize) -> &mut Notified {
+        self.notified.entry(flush.destination(index)).or_default()
     }
 }
 
@@ -73,7 +73,7 @@ impl Alertmanager {
         let muted = &hashes_of(batch) - &hashes_of(&unmuted);
         if unmuted.is_empty() || flush.integrations().is_empty() {
             for index in flush.integrations() {
-                self.state.lock().told_mut(flush, index).owed.clear();
+                self.state.lock().notified_mut(flush, index).undelivered.clear();
             }
             return true;
         }
@@ -91,7 +91,7 @@ impl Alertmanager {
         let state = &mut *self.state.lock();
         let group = state.groups.get_mut(flush.id).expect("its task ends with it");
         group.is_done_for_some |= is_done;
-        state.told_mut(flush, index).owed.clear();
+        state.notified_mut(flush, index).undelivered.clear();
         is_done
     }
 

@@ -236,14 +236,14 @@ impl Alertmanager {
         for index in flush.integrations() {
             state.flushed_at = Some(flush.at);
             let ended = batch.iter().filter(|(_, fires)| !fires).map(|(alert, _)| (alert.hash, flush.at));
-            state.told_mut(flush, index).ended.extend(ended);
+            state.notified_mut(flush, index).ended.extend(ended);
         }
         batch
     }
 
     /// Removes the resolved alerts of a flush that has succeeded. Returns whether the group lives on.
     fn sweep(&self, flush: &Flush<'_>, batch: &Batch) -> bool {
-        let State { groups, told, .. } = &mut *self.state.lock();
+        let State { groups, notified, .. } = &mut *self.state.lock();
         let group = groups.get_mut(flush.id).expect("its task ends with it");
 
         for (alert, fires) in batch {
@@ -251,7 +251,7 @@ impl Alertmanager {
                 continue;
             }
 
-            let awaits_end = |index| flush.sends_resolved(index) && told[&flush.destination(index)].is_open(alert);
+            let awaits_end = |index| flush.sends_resolved(index) && notified[&flush.destination(index)].is_open(alert);
             if self.differences.has(ResolvedAfterMute) && flush.integrations().any(awaits_end) {
                 group.kept.insert(alert.hash);
                 continue;
@@ -259,9 +259,9 @@ impl Alertmanager {
 
             group.kept.remove(&alert.hash);
             group.alerts.remove(&alert.hash);
-            for (destination, told) in told.iter_mut() {
+            for (destination, notified) in notified.iter_mut() {
                 if destination.group == *flush.id {
-                    told.swept.insert(alert.hash, flush.at);
+                    notified.swept.insert(alert.hash, flush.at);
                 }
             }
         }

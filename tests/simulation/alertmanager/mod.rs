@@ -32,7 +32,7 @@ use tokio::{
     time::sleep,
 };
 
-use self::differences::Told;
+use self::differences::Notified;
 pub use self::{
     alerts::{Alert, Post},
     differences::{Difference, Differences, ROWS},
@@ -127,7 +127,7 @@ struct State {
     config: Arc<Config>,
     alerts: alerts::Alerts,
     groups: BTreeMap<groups::GroupId, groups::Group>,
-    told: BTreeMap<flush::Destination, Told>,
+    notified: BTreeMap<flush::Destination, Notified>,
     /// The last flush of a group that has an integration.
     flushed_at: Option<Wall>,
     /// The last flush of each alert.
@@ -152,7 +152,7 @@ impl Alertmanager {
             config: Arc::clone(&setup.config),
             alerts: alerts::Alerts::default(),
             groups: BTreeMap::new(),
-            told: BTreeMap::new(),
+            notified: BTreeMap::new(),
             flushed_at: None,
             last_flushes: BTreeMap::new(),
             members: MemberTable::new(name, address, 1, b"", setup.clock.monotonic()),
@@ -209,8 +209,8 @@ impl Alertmanager {
         state.alerts.note_firing(self.now());
 
         // An end that a flush has seen is logged only when its alert leaves the group.
-        for told in state.told.values_mut() {
-            told.ended.retain(|alert, at| told.swept.get(alert) >= Some(at));
+        for notified in state.notified.values_mut() {
+            notified.ended.retain(|alert, at| notified.swept.get(alert) >= Some(at));
         }
         state.groups.clear();
     }

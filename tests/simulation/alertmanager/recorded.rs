@@ -205,7 +205,7 @@ fn differences(life: &Life, model: &[Request]) -> Vec<String> {
     for real in life.requests.iter().filter(|request| request.accepted) {
         match unmatched.iter().position(|ours| ours.at.abs_diff(real.at) <= JITTER && ours.content() == real.content())
         {
-            Some(place) => drop(unmatched.remove(place)),
+            Some(position) => drop(unmatched.remove(position)),
             None => found.push(("only the real one", real)),
         }
     }

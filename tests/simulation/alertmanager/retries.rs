@@ -28,7 +28,7 @@ impl Alertmanager {
         let mut due = self.dedup(flush, index, batch, Attempt::First);
         let Some(Due { reason, batch: found }) = due.clone() else { return true };
 
-        let mut owes_repeat = reason == REPEAT;
+        let mut has_undelivered_repeat = reason == REPEAT;
         let mut has_sent_firing = false;
         let mut back_off = BACK_OFF_FIRST;
         let mut was_suspended = false;
@@ -39,7 +39,7 @@ impl Alertmanager {
                 match self.attempt(flush, index, reason, batch, back_off).await {
                     Ok(()) => {
                         self.log(flush, index, batch);
-                        owes_repeat = false;
+                        has_undelivered_repeat = false;
                         has_sent_firing = batch.iter().any(|(_, fires)| *fires);
                         due = None;
                     }
@@ -49,7 +49,9 @@ impl Alertmanager {
             }
 
             if due.is_none() {
-                if !self.differences.has(CurrentContent) || !self.is_suspended(flush, index, &found, owes_repeat) {
+                if !self.differences.has(CurrentContent)
+                    || !self.is_suspended(flush, index, &found, has_undelivered_repeat)
+                {
                     return true;
                 }
                 sleep(duration(MUTE_CHECK)).await;
@@ -62,7 +64,7 @@ impl Alertmanager {
                 // Once the flush has its message, later changes wait for the next one.
                 due.take_if(|due| has_sent_firing && !self.has_change_before(flush, index, &due.batch));
 
-                let is_suspended = self.is_suspended(flush, index, &found, owes_repeat);
+                let is_suspended = self.is_suspended(flush, index, &found, has_undelivered_repeat);
                 if is_suspended || was_suspended {
                     due.take_if(|due| {
                         self.has_only_later_changes(flush, index, &found, &due.batch)
@@ -126,16 +128,17 @@ impl Alertmanager {
     }
 
     /// Whether a firing, an end or a repeat that the flush has `found` is undelivered, and was muted since.
-    fn is_suspended(&self, flush: &Flush<'_>, index: usize, found: &Batch, owes_repeat: bool) -> bool {
+    fn is_suspended(&self, flush: &Flush<'_>, index: usize, found: &Batch, has_undelivered_repeat: bool) -> bool {
         let state = self.state.lock();
         let now = self.now();
-        let told = &state.told[&flush.destination(index)];
+        let notified = &state.notified[&flush.destination(index)];
 
         found.iter().any(|(alert, fired)| {
             let fires = state.groups[flush.id].alerts[&alert.hash].ends_at > now;
-            let is_owed_firing = told.owed.contains(&(flush.tick, alert.hash));
-            let is_owed_end = !fired && !fires && flush.sends_resolved(index) && told.is_open(alert);
-            state.mutes(flush, alert, now) && (is_owed_firing || is_owed_end || (owes_repeat && fires))
+            let is_undelivered_firing = notified.undelivered.contains(&(flush.tick, alert.hash));
+            let is_undelivered_end = !fired && !fires && flush.sends_resolved(index) && notified.is_open(alert);
+            state.mutes(flush, alert, now)
+                && (is_undelivered_firing || is_undelivered_end || (has_undelivered_repeat && fires))
         })
     }
 
@@ -146,7 +149,7 @@ impl Alertmanager {
             if state.mutes(flush, &alert, self.now()) {
                 suspended.insert(alert.hash);
             } else if suspended.remove(&alert.hash) && !fires {
-                state.told_mut(flush, index).owed.remove(&(flush.tick, alert.hash));
+                state.notified_mut(flush, index).undelivered.remove(&(flush.tick, alert.hash));
             }
         }
     }
@@ -156,11 +159,11 @@ impl Alertmanager {
         let is_repeat_due = self.is_repeat_due(flush, index);
         let is_of_flush = |alert: &Alert, fires: bool| {
             let is_repeated = is_repeat_due && self.is_in_last_message(flush, index, alert);
-            let told = &self.state.lock().told[&flush.destination(index)];
+            let notified = &self.state.lock().notified[&flush.destination(index)];
             if fires {
-                is_repeated || told.owed.contains(&(flush.tick, alert.hash))
+                is_repeated || notified.undelivered.contains(&(flush.tick, alert.hash))
             } else {
-                told.is_open(alert) && found.iter().any(|(end, fired)| end.hash == alert.hash && !fired)
+                notified.is_open(alert) && found.iter().any(|(end, fired)| end.hash == alert.hash && !fired)
             }
         };
 

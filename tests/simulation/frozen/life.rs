@@ -7,7 +7,7 @@ use crate::{
     faults::Act,
     run::{self, Outcome},
     scenario::{CLASSES, Class, Fault, Ms, SECOND, Scenario, Together},
-    senders::{AlertLife, Period, Truth},
+    senders::{AlertLife, Firing, Truth},
 };
 
 const NODES: usize = 3;
@@ -78,8 +78,8 @@ impl Life {
 }
 
 fn alert(group: usize, span: &Range<Ms>) -> AlertLife {
-    let period = Period { starts: span.start, ends: span.end, is_explicit: true, accepted: vec![], ended: vec![] };
-    AlertLife { group, periods: vec![period] }
+    let firing = Firing { starts: span.start, ends: span.end, is_explicit: true, accepted: vec![], ended: vec![] };
+    AlertLife { group, firings: vec![firing] }
 }
 
 /// Each alert outlasts its second flush, so no freeze excuses a missing page.

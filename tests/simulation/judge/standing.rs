@@ -6,7 +6,7 @@ use crate::{
     paths::MARGIN,
     receiver::{Request, Status},
     scenario::Ms,
-    senders::Period,
+    senders::Firing,
 };
 
 /// What an alert's status in a message means to the receiver.
@@ -68,30 +68,30 @@ impl Judge<'_> {
 
     /// Whether the message says "resolved" before the firing has ended or expired.
     pub(super) fn is_false_end(&self, message: &Request, status: &Status) -> bool {
-        let period = &self.facts.alerts[status.alert].periods[status.period as usize];
-        !status.firing && message.sent < expiry(period).unwrap_or(period.ends)
+        let firing = &self.facts.alerts[status.alert].firings[status.period as usize];
+        !status.firing && message.sent < expiry(firing).unwrap_or(firing.ends)
     }
 
     /// Whether a flush can have fallen into this firing, which is over.
     fn was_due(&self, status: &Status) -> bool {
         let life = &self.facts.alerts[status.alert];
-        let Some(period) = life.periods.get(status.period as usize) else { return false };
+        let Some(firing) = life.firings.get(status.period as usize) else { return false };
 
-        let accepted = period.accepted.first().map_or(period.starts, |post| post.at);
+        let accepted = firing.accepted.first().map_or(firing.starts, |post| post.at);
         // For the nodes it fires until one of them receives the end.
-        let ended = period.ended.first().map_or(period.ends, |post| post.at.max(period.ends));
+        let ended = firing.ended.first().map_or(firing.ends, |post| post.at.max(firing.ends));
         if self.flushes.may_begin(life.group, accepted, ended) {
             return true;
         }
 
         // If its sender just stops, the last post may expire between a flush and its request.
-        expiry(period).is_some_and(|at| self.flushes.may_begin(life.group, at.saturating_sub(TURNS), at))
+        expiry(firing).is_some_and(|at| self.flushes.may_begin(life.group, at.saturating_sub(TURNS), at))
     }
 
     /// Whether a flush can have fallen between the end of one of these firings and the next one.
     fn was_seen_to_end(&self, alert: usize, from: u32, to: u32) -> bool {
         let life = &self.facts.alerts[alert];
-        let mut gaps = life.periods.windows(2).skip(from as usize).take(to.saturating_sub(from) as usize);
+        let mut gaps = life.firings.windows(2).skip(from as usize).take(to.saturating_sub(from) as usize);
         gaps.any(|pair| self.flushes.may_fall(life.group, pair[0].ends, pair[1].starts))
     }
 
@@ -112,10 +112,10 @@ impl Judge<'_> {
 }
 
 /// When the last post of a firing runs out, if its sender posts no end.
-fn expiry(period: &Period) -> Option<Ms> {
-    if period.is_explicit {
+fn expiry(firing: &Firing) -> Option<Ms> {
+    if firing.is_explicit {
         return None;
     }
 
-    period.accepted.iter().map(|post| post.ends_at).max()
+    firing.accepted.iter().map(|post| post.ends_at).max()
 }

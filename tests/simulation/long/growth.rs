@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn traffic_may_come_in_bursts_but_not_more_often() {
+    fn a_burst_of_traffic_is_no_growth_but_a_rising_rate_is() {
         assert!(!grows(Measure::Traffic, |round| if round == 170 { 50_000 } else { 10_000 }));
         assert!(!grows(Measure::Events, |round| round % 3));
 

@@ -14,12 +14,12 @@ const QUESTIONS: Ms = 250;
 impl Course<'_> {
     /// Records the delay, and checks it in the classes that promise a limit.
     pub(super) fn delay(&mut self) {
-        let Some(period) = self.life.periods.first() else { return };
-        let Some(post) = period.accepted.first() else { return };
+        let Some(firing) = self.life.firings.first() else { return };
+        let Some(post) = firing.accepted.first() else { return };
         let Some(&Told { at, status }) = self.notified.first() else { return };
 
         let due = self.due(post.at + QUESTIONS);
-        if status.period != 0 || period.ends <= due || self.was_quiet(0, at) {
+        if status.period != 0 || firing.ends <= due || self.was_quiet(0, at) {
             return;
         }
 
@@ -90,9 +90,9 @@ impl Course<'_> {
             .alerts
             .iter()
             .filter(|alert| alert.group == self.life.group)
-            .flat_map(|alert| &alert.periods)
-            .filter(|period| period.ends > now)
-            .filter_map(|period| period.accepted.first())
+            .flat_map(|alert| &alert.firings)
+            .filter(|firing| firing.ends > now)
+            .filter_map(|firing| firing.accepted.first())
             .map(|post| post.at)
             .fold(now, Ms::min)
     }

@@ -141,8 +141,8 @@ pub fn unequal(all: &[Vec<Message>; 2], has_takeover: bool, returns: &[Ms]) -> O
     let mut extra = all_ours.clone();
     for theirs in all_theirs {
         let partner = extra.iter().position(|ours| pairing.is_same_flush(theirs, ours) && theirs.says_the_same(ours));
-        if let Some(place) = partner {
-            extra.remove(place);
+        if let Some(index) = partner {
+            extra.remove(index);
         } else {
             missing.push(theirs.clone());
         }

@@ -128,9 +128,9 @@ impl Life {
 
         let mut life = calm.with_other_sender(&mut rng);
         let surely_down_at = 2 + rng.below(calm.steps.len() - 2);
-        for (place, step) in calm.steps.into_iter().enumerate() {
+        for (index, step) in calm.steps.into_iter().enumerate() {
             let is_up = life.state_of(0) == NodeState::Up;
-            if is_up && (place == surely_down_at || rng.chance(10)) {
+            if is_up && (index == surely_down_at || rng.chance(10)) {
                 let fault = next_fault(NodeState::Up, 0, &mut rng);
                 life = life.perhaps(40, Step::Approach, &mut rng);
                 life = life.then([Step::Node(fault, None)]);

@@ -241,7 +241,7 @@ impl Life {
     fn allows_fault_of(&self, node: usize, fault: Fault) -> bool {
         // A process that is paused again within seconds counts as starved, and waits for no peer.
         let last_stall = self.last_of(&[Step::Node(Fault::Stall, None)]);
-        if fault == Fault::Pause && last_stall.is_some_and(|place| place + 3 >= self.steps.len()) {
+        if fault == Fault::Pause && last_stall.is_some_and(|position| position + 3 >= self.steps.len()) {
             return false;
         }
 
@@ -321,9 +321,9 @@ impl Life {
             let settings = self.settings.iter().copied().filter(|other| other != setting).collect();
             Life { settings, steps: Vec::new() }.then(self.steps.iter().copied())
         });
-        let steps = (0..self.steps.len()).rev().map(|place| {
-            let before = Life { settings: self.settings.clone(), steps: self.steps[..place].to_vec() };
-            before.then(self.steps[place + 1..].iter().copied())
+        let steps = (0..self.steps.len()).rev().map(|position| {
+            let before = Life { settings: self.settings.clone(), steps: self.steps[..position].to_vec() };
+            before.then(self.steps[position + 1..].iter().copied())
         });
         settings.chain(steps).collect()
     }

@@ -112,9 +112,9 @@ fn check(mut life: Life) -> Vec<Finding> {
         let truth =
             Truth { life: &life, timeline: &timeline, model: &models[0], deliveries: &deliveries, alert, labels, end };
         let answer: Value = serde_json::from_str(&answers[alert]).unwrap_or_default();
-        let fates = answer["firings"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let outcomes = answer["firings"].as_array().map(Vec::as_slice).unwrap_or_default();
 
-        let all = truth.judge_fates(fates).into_iter().chain(truth.judge_forecast(&pages[alert]));
+        let all = truth.judge_outcomes(outcomes).into_iter().chain(truth.judge_forecast(&pages[alert]));
         findings.extend(all.map(|finding| finding.map_err(|mistake| truth.story(&mistake))));
     }
     findings
@@ -125,8 +125,11 @@ fn check(mut life: Life) -> Vec<Finding> {
 struct To<'a>(&'a str, Option<usize>);
 
 impl<'a> To<'a> {
-    fn of(fate: &'a Value) -> Self {
-        To(fate["receiver"].as_str().unwrap(), (0..2).find(|index| fate["integration"] == format!("webhook[{index}]")))
+    fn of(outcome: &'a Value) -> Self {
+        To(
+            outcome["receiver"].as_str().unwrap(),
+            (0..2).find(|index| outcome["integration"] == format!("webhook[{index}]")),
+        )
     }
 
     fn covers(self, receiver: &str, index: usize) -> bool {
@@ -221,14 +224,16 @@ impl Truth<'_> {
         statuses.filter(|status| *status != 200).map(|status| FailureReason::from_status(status).as_str()).collect()
     }
 
-    fn judge_fates(&self, fates: &[Value]) -> Vec<Finding> {
-        let start = |fate: &Value| moment(fate["startsAt"].as_str().unwrap());
-        let span =
-            |fate: &Value| start(fate)..fates.iter().map(start).find(|next| *next > start(fate)).unwrap_or(self.end);
-        let mut findings: Vec<Finding> = fates.iter().map(|fate| self.judge_fate(fate, span(fate))).collect();
+    fn judge_outcomes(&self, outcomes: &[Value]) -> Vec<Finding> {
+        let start = |outcome: &Value| moment(outcome["startsAt"].as_str().unwrap());
+        let span = |outcome: &Value| {
+            start(outcome)..outcomes.iter().map(start).find(|next| *next > start(outcome)).unwrap_or(self.end)
+        };
+        let mut findings: Vec<Finding> =
+            outcomes.iter().map(|outcome| self.judge_outcome(outcome, span(outcome))).collect();
 
         for page in self.pages() {
-            if !fates.iter().any(|fate| To::of(fate).got(page) && span(fate).contains(&page.sent)) {
+            if !outcomes.iter().any(|outcome| To::of(outcome).got(page) && span(outcome).contains(&page.sent)) {
                 findings.push(Err(format!("the page at {} is missing", page.sent)));
             }
         }
@@ -239,7 +244,10 @@ impl Truth<'_> {
         for flush in self.flushes(&(0..self.end)).into_iter().filter(is_over) {
             let receiver = self.route(flush).receiver;
             for index in 0..self.file(flush).receivers[&receiver].len() {
-                if !fates.iter().any(|fate| To::of(fate).covers(&receiver, index) && span(fate).contains(&flush)) {
+                if !outcomes
+                    .iter()
+                    .any(|outcome| To::of(outcome).covers(&receiver, index) && span(outcome).contains(&flush))
+                {
                     findings.push(Err(format!("the flush at {flush} has no fate for {receiver} {index}")));
                 }
             }
@@ -248,18 +256,18 @@ impl Truth<'_> {
     }
 
     /// `span` lasts until the next firing that Why knows.
-    fn judge_fate(&self, fate: &Value, span: Range<Ms>) -> Finding {
-        let to = To::of(fate);
+    fn judge_outcome(&self, outcome: &Value, span: Range<Ms>) -> Finding {
+        let to = To::of(outcome);
         let real = self.pages().find(|page| to.got(page) && span.contains(&page.sent));
-        if let Some(said) = fate["notifiedAt"].as_str().map(moment) {
+        if let Some(said) = outcome["notifiedAt"].as_str().map(moment) {
             let is_right = said >= self.end || real.is_some_and(|real| real.sent.abs_diff(said) < BEAT);
-            return if is_right { Ok("time") } else { Err(format!("{fate} is the wrong time")) };
+            return if is_right { Ok("time") } else { Err(format!("{outcome} is the wrong time")) };
         }
 
-        let firing = span.start..fate["endsAt"].as_str().map_or(span.end, moment);
-        match self.judge_reason(fate["reason"].as_str().unwrap(), to, &firing) {
+        let firing = span.start..outcome["endsAt"].as_str().map_or(span.end, moment);
+        match self.judge_reason(outcome["reason"].as_str().unwrap(), to, &firing) {
             Some((kind, true)) if real.is_none() => Ok(kind),
-            _ => Err(format!("{fate} is the wrong reason for {firing:?}")),
+            _ => Err(format!("{outcome} is the wrong reason for {firing:?}")),
         }
     }
 

@@ -12,7 +12,7 @@ use crate::{
     process::wall,
     receiver::Request,
     scenario::{Ms, SECOND, Scenario},
-    senders::{Facts, Period},
+    senders::{Facts, Firing},
 };
 
 /// By how much an acknowledgement is extended.
@@ -44,8 +44,8 @@ pub fn check_silences(scenario: &Scenario, facts: &mut Facts, held: &[Vec<Arc<Si
         }
 
         let Some(made) = facts.silences.iter_mut().find(|made| made.id == silence.id.as_str()) else { continue };
-        let periods = if silence.comment.starts_with("ACK!") { &facts.alerts[alert].periods[..] } else { &[] };
-        let EndBounds { mut earliest, mut latest } = end_bounds(scenario, periods, starts, made.planned);
+        let firings = if silence.comment.starts_with("ACK!") { &facts.alerts[alert].firings[..] } else { &[] };
+        let EndBounds { mut earliest, mut latest } = end_bounds(scenario, firings, starts, made.planned);
 
         // An attempt to end it may have worked. One that was confirmed must have.
         let mut first_end = ends;
@@ -72,19 +72,19 @@ fn is_held_by_all(scenario: &Scenario, silence: &Silence, held: &[Vec<Arc<Silenc
 }
 
 /// The earliest and the latest end of a silence that is extended during `firings`.
-fn end_bounds(scenario: &Scenario, periods: &[Period], starts: Ms, planned: Ms) -> EndBounds {
+fn end_bounds(scenario: &Scenario, firings: &[Firing], starts: Ms, planned: Ms) -> EndBounds {
     let mut earliest = planned;
     let mut latest = planned;
 
-    for period in periods {
-        let must_extend = period.starts.max(starts) + DOWNTIME <= period.ends.min(earliest);
+    for firing in firings {
+        let must_extend = firing.starts.max(starts) + DOWNTIME <= firing.ends.min(earliest);
         if must_extend {
-            earliest = earliest.max(period.ends.saturating_add(EXTENSION - DOWNTIME));
+            earliest = earliest.max(firing.ends.saturating_add(EXTENSION - DOWNTIME));
         }
 
-        let expires = if period.is_explicit { 0 } else { scenario.life() + START };
-        let seems_to_fire = period.ends.saturating_add(expires + DOWNTIME);
-        let may_extend = period.starts < latest && starts < seems_to_fire;
+        let expires = if firing.is_explicit { 0 } else { scenario.life() + START };
+        let seems_to_fire = firing.ends.saturating_add(expires + DOWNTIME);
+        let may_extend = firing.starts < latest && starts < seems_to_fire;
         if may_extend {
             latest = latest.max(seems_to_fire.saturating_add(2 * EXTENSION));
         }
@@ -99,7 +99,7 @@ pub fn check_reminders(scenario: &Scenario, facts: &Facts, requests: &[Request],
         let since = ends.saturating_sub(scenario.group_interval + MARGIN);
         let deadline = ends + scenario.group_interval + DOWNTIME;
 
-        let fires = facts.firing_at(alert, ends).is_some_and(|(_, period)| period.ends > deadline);
+        let fires = facts.firing_at(alert, ends).is_some_and(|(_, firing)| firing.ends > deadline);
         let is_muted = facts.quiet.iter().any(|(of, from, to)| *of == alert && *from < deadline && ends < *to);
         if !fires || is_muted || since < starts || deadline > scenario.end {
             continue;

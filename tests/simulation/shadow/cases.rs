@@ -181,7 +181,7 @@ fn cluster_with_stale_repeat() -> Life {
 }
 
 #[test]
-fn a_stale_repeat_of_a_cluster_is_counted_as_that() {
+fn a_clusters_repeat_after_the_end_is_reported_as_a_stale_repeat() {
     let report = report(&cluster_with_stale_repeat());
     assert_eq!(report.receivers[1].counts(), [1, 0, 0, 0, 0], "{report:?}");
     assert_eq!(report.stale_repeats[0].labels["alertname"], "Down");

@@ -161,9 +161,9 @@ impl<'a> Judge<'a> {
         let mut known = BTreeSet::new();
         let mut pages = Vec::new();
 
-        for (place, one) in all.iter().enumerate() {
+        for (position, one) in all.iter().enumerate() {
             let is_first = one.fires && known.insert((one.firing, &one.receiver, one.index));
-            if is_first && self.is_news(one, &all[..place]) && self.is_seen(one) {
+            if is_first && self.is_news(one, &all[..position]) && self.is_seen(one) {
                 pages.push(one);
             }
         }

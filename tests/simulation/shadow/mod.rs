@@ -63,10 +63,10 @@ fn tell(life: &Life, outcome: &Outcome) {
     println!("peers: {:?}", life.peers);
     println!("{:?}\nAlertmanager: {:?}\nshadow: {:?}", life.silences, life.alertmanager, life.shadow);
 
-    for (place, firing) in life.firings.iter().enumerate() {
-        println!("{place}: {firing:?}");
+    for (index, firing) in life.firings.iter().enumerate() {
+        println!("{index}: {firing:?}");
         for (program, mentions) in [("Alertmanager", &outcome.theirs), ("Carillon", &outcome.ours)] {
-            let own = mentions.iter().filter(|it| it.firing == place);
+            let own = mentions.iter().filter(|it| it.firing == index);
             let texts =
                 own.map(|it| format!(" {}{}{}{}", it.receiver, it.index, if it.fires { '+' } else { '-' }, it.at));
             println!("    {program}:{}", texts.collect::<String>());

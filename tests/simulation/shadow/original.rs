@@ -107,10 +107,10 @@ fn steps(life: &Life) -> Vec<(Ms, Step<'_>)> {
     for incident in &life.alertmanager {
         steps.extend([(incident.span.start, Step::Incident(incident)), (incident.span.end, Step::Return)]);
     }
-    for (place, silence) in life.silences.iter().enumerate() {
-        steps.push((silence.span.start.saturating_sub(SECOND), Step::Silence(place)));
+    for (position, silence) in life.silences.iter().enumerate() {
+        steps.push((silence.span.start.saturating_sub(SECOND), Step::Silence(position)));
         if silence.is_ended {
-            steps.push((silence.span.end - SECOND, Step::EndSilence(place)));
+            steps.push((silence.span.end - SECOND, Step::EndSilence(position)));
         }
     }
     steps.extend(posts(life));
@@ -177,25 +177,25 @@ impl<'a> Original<'a> {
         self.started_at = at;
         let host = Host::new(at);
         let net = SimNet::new(self.life.seed);
-        let members = (0..self.disks.len()).map(|place| self.start_member(place, &host, &net)).collect();
+        let members = (0..self.disks.len()).map(|position| self.start_member(position, &host, &net)).collect();
         (host, members)
     }
 
     /// `None` for a single Alertmanager.
-    fn cluster(&self, place: usize, net: &SimNet) -> Option<Cluster> {
-        let address = address_of(place);
+    fn cluster(&self, position: usize, net: &SimNet) -> Option<Cluster> {
+        let address = address_of(position);
         (!self.life.peers.is_empty()).then(|| Cluster {
-            name: format!("am-{place}"),
+            name: format!("am-{position}"),
             address,
             advertised: address,
-            peers: (0..self.disks.len()).filter(|other| *other != place).map(address_of).collect(),
+            peers: (0..self.disks.len()).filter(|other| *other != position).map(address_of).collect(),
             peer_timeout: PEER_TIMEOUT,
             network: net.host(address.ip()),
         })
     }
 
-    fn start_member(&self, place: usize, host: &Host, net: &SimNet) -> Arc<Alertmanager> {
-        let mut rng = Rng::new(self.life.seed, 100 + self.started_at + place as u64);
+    fn start_member(&self, position: usize, host: &Host, net: &SimNet) -> Arc<Alertmanager> {
+        let mut rng = Rng::new(self.life.seed, 100 + self.started_at + position as u64);
 
         let latency = rng.between(1, 300);
         let clock = host.clock.clone();
@@ -221,19 +221,19 @@ impl<'a> Original<'a> {
         if self.life.forgets_sources {
             Arc::make_mut(&mut config).inhibit.clear();
         }
-        let luck = match place {
+        let luck = match position {
             0 => Luck::Drifting(20),
-            _ => Luck::Shifted { lag: self.life.peers[place - 1], percent: 0 },
+            _ => Luck::Shifted { lag: self.life.peers[position - 1], percent: 0 },
         };
 
         let setup = Setup {
             config,
-            cluster: self.cluster(place, net),
+            cluster: self.cluster(position, net),
             timers: Timers { maintenance_interval: 2 * MINUTE, ..Timers::default() },
             luck,
             rng,
             clock: host.clock.clone(),
-            disk: self.disks[place].clone(),
+            disk: self.disks[position].clone(),
             send: Arc::new(send),
         };
         host.runtime.block_on(async { Alertmanager::start(setup) })
@@ -253,15 +253,15 @@ impl<'a> Original<'a> {
             Step::Return => {}
             Step::Look => self.answers.push(Answer::State(self.look(model))),
             Step::Post(post) => members.iter().for_each(|member| member.post(&post)),
-            Step::Silence(place) => {
-                let silence = &self.life.silences[place];
+            Step::Silence(position) => {
+                let silence = &self.life.silences[position];
                 let until = silence.span.end + if silence.is_ended { 60 * MINUTE } else { 0 };
                 let id =
                     model.silence(None, std::slice::from_ref(&silence.matcher), (model.now(), until.cast_signed()));
-                self.silence_ids.insert(place, id);
+                self.silence_ids.insert(position, id);
             }
-            Step::EndSilence(place) => {
-                if let Some(id) = self.silence_ids.get(&place).filter(|id| model.has_silence(id)) {
+            Step::EndSilence(position) => {
+                if let Some(id) = self.silence_ids.get(&position).filter(|id| model.has_silence(id)) {
                     model.expire(id);
                 }
             }

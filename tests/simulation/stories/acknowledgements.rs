@@ -5,15 +5,15 @@ use serde_json::Value;
 use super::site::{DAY, HOUR, MINUTE, PLAIN, Site, second};
 
 on_one_node_and_three!(
-    it_lasts_while_the_alert_fires,
-    it_runs_out_after_the_alert_resolves,
+    an_acknowledgement_lasts_while_the_alert_fires,
+    an_acknowledgement_expires_after_the_alert_resolves,
     a_receiver_that_was_sent_the_end_is_sent_the_next_firing,
-    it_ends_after_24_hours,
+    an_acknowledgement_ends_after_24_hours,
     an_end_beyond_24_hours_is_not_moved,
-    it_outlasts_an_inhibition,
-    expiring_it_wins_over_later_extensions,
+    an_acknowledgement_outlasts_an_inhibition,
+    expiring_an_acknowledgement_wins_over_later_extensions,
     after_a_partition_the_later_end_holds,
-    it_is_over_after_all_nodes_were_down,
+    an_acknowledgement_expires_while_all_nodes_are_down,
     other_comments_make_ordinary_silences,
     an_alert_that_does_not_match_does_not_extend_it,
 );
@@ -26,7 +26,7 @@ fn acknowledged(mut site: Site, end: u64) -> (Site, Value) {
     (site, id)
 }
 
-fn it_lasts_while_the_alert_fires(nodes: usize) {
+fn an_acknowledgement_lasts_while_the_alert_fires(nodes: usize) {
     let (mut site, id) = acknowledged(Site::calm(nodes, PLAIN), 16 * MINUTE);
     while site.now() < HOUR + 2 * MINUTE {
         site.until(site.now() + 10);
@@ -37,7 +37,7 @@ fn it_lasts_while_the_alert_fires(nodes: usize) {
     site.assert_sent(&[(30, "Disk/a")]);
 }
 
-fn it_runs_out_after_the_alert_resolves(nodes: usize) {
+fn an_acknowledgement_expires_after_the_alert_resolves(nodes: usize) {
     let (mut site, _) = acknowledged(Site::calm(nodes, PLAIN), 16 * MINUTE);
     site.until(13 * MINUTE);
     site.resolve("Disk/a");
@@ -64,7 +64,7 @@ fn a_receiver_that_was_sent_the_end_is_sent_the_next_firing(nodes: usize) {
     ]);
 }
 
-fn it_ends_after_24_hours(nodes: usize) {
+fn an_acknowledgement_ends_after_24_hours(nodes: usize) {
     let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 16 * MINUTE);
     site.hop_to(DAY - 8 * MINUTE);
     site.until(DAY + 4 * MINUTE);
@@ -79,7 +79,7 @@ fn an_end_beyond_24_hours_is_not_moved(nodes: usize) {
     assert_eq!(second(&site.silences(["expired"])[0]["endsAt"]), 30 * HOUR);
 }
 
-fn it_outlasts_an_inhibition(nodes: usize) {
+fn an_acknowledgement_outlasts_an_inhibition(nodes: usize) {
     let (mut site, id) = acknowledged(Site::calm(nodes, PLAIN), 7 * MINUTE);
     site.fire("Outage/a");
     site.until(13 * MINUTE);
@@ -91,7 +91,7 @@ fn it_outlasts_an_inhibition(nodes: usize) {
     site.assert_sent(&[(30, "Disk/a"), (90, "Outage/a"), (13 * MINUTE + 30, "Outage/a resolved")]);
 }
 
-fn expiring_it_wins_over_later_extensions(nodes: usize) {
+fn expiring_an_acknowledgement_wins_over_later_extensions(nodes: usize) {
     let (mut site, id) = acknowledged(Site::new(nodes, PLAIN), 8 * MINUTE);
     site.until(170);
     site.isolate_first();
@@ -123,7 +123,7 @@ fn after_a_partition_the_later_end_holds(nodes: usize) {
     site.assert_sent(if nodes == 1 { &sent[..1] } else { &sent });
 }
 
-fn it_is_over_after_all_nodes_were_down(nodes: usize) {
+fn an_acknowledgement_expires_while_all_nodes_are_down(nodes: usize) {
     let (mut site, _) = acknowledged(Site::new(nodes, PLAIN), 16 * MINUTE);
     site.until(110);
     site.kill_all();

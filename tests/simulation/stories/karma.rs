@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::site::{MINUTE, PLAIN, Site, second, time};
 
 on_one_node_and_three!(
-    karma_makes_it_kthxbye_and_the_sweep_extend_it_and_karma_ends_it,
+    karmas_acknowledgement_is_extended_by_kthxbye_and_the_sweep_until_karma_ends_it,
     kthxbye_with_its_defaults_can_keep_running,
 );
 
@@ -62,7 +62,7 @@ fn kthxbye_cycle(site: &mut Site, node: usize, margin: u64) -> usize {
     silences.len()
 }
 
-fn karma_makes_it_kthxbye_and_the_sweep_extend_it_and_karma_ends_it(nodes: usize) {
+fn karmas_acknowledgement_is_extended_by_kthxbye_and_the_sweep_until_karma_ends_it(nodes: usize) {
     let (mut site, id) = acknowledged_by_karma(nodes);
     site.until(2 * MINUTE);
     assert_eq!(kthxbye_cycle(&mut site, nodes - 1, 10 * MINUTE), 0);

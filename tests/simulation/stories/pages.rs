@@ -6,7 +6,7 @@ use super::site::{Failure, MINUTE, PLAIN, Site, labels, second, time};
 use crate::chance::Rng;
 
 on_one_node_and_three!(
-    forecasts_come_true,
+    the_forecasts_of_random_cases_match_the_notifications_sent,
     an_alert_that_joins_a_group_is_not_shown_as_notified,
     a_second_firing_is_not_shown_as_notified,
     why_names_receivers_that_are_muted_or_do_not_answer,
@@ -39,7 +39,7 @@ fn time_after(page: &str, text: &str) -> u64 {
     second(&rest.split_once("datetime=\"").unwrap().1.split('"').next().into())
 }
 
-fn forecasts_come_true(nodes: usize) {
+fn the_forecasts_of_random_cases_match_the_notifications_sent(nodes: usize) {
     for seed in 0..crate::number("CARILLON_SEEDS").unwrap_or(48 / nodes as u64) {
         check_forecast(nodes, seed);
     }

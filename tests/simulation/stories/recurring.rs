@@ -5,11 +5,11 @@ use serde_json::Value;
 use super::site::{DAY, HOUR, MINUTE, PLAIN, Site, second, time};
 
 on_one_node_and_three!(
-    it_is_pending_until_the_next_window,
-    inside_a_window_it_is_active_at_once,
+    a_recurring_silence_is_pending_until_the_next_window,
+    a_recurring_silence_created_inside_a_window_is_active_at_once,
     nodes_create_the_same_next_silence_even_without_contact,
-    expiring_the_active_one_ends_only_this_window,
-    expiring_the_pending_one_ends_the_series,
+    expiring_the_active_silence_ends_only_this_window,
+    expiring_the_pending_silence_ends_the_series,
     a_series_that_was_ended_can_be_created_again,
     importing_a_series_that_was_ended_fails,
     a_start_that_summer_time_skips_moves_to_the_end_of_the_gap,
@@ -48,13 +48,13 @@ fn move_to(site: &mut Site, mut silence: Value, start: u64) {
     assert_eq!(site.post_silence(&silence), silence["id"]);
 }
 
-fn it_is_pending_until_the_next_window(nodes: usize) {
+fn a_recurring_silence_is_pending_until_the_next_window(nodes: usize) {
     let [pending] = scheduled(nodes).0.silences(["pending"]);
     assert_eq!(pending["startsAt"], "2027-03-23T01:00:00.000Z");
     assert_eq!(times(&pending), window(FIRST));
 }
 
-fn inside_a_window_it_is_active_at_once(nodes: usize) {
+fn a_recurring_silence_created_inside_a_window_is_active_at_once(nodes: usize) {
     let mut site = Site::new(nodes, PLAIN);
     site.skip_to(FIRST + HOUR);
     let id = site.silence(COMMENT, FIRST + DAY);
@@ -77,7 +77,7 @@ fn nodes_create_the_same_next_silence_even_without_contact(nodes: usize) {
     }
 }
 
-fn expiring_the_active_one_ends_only_this_window(nodes: usize) {
+fn expiring_the_active_silence_ends_only_this_window(nodes: usize) {
     let (mut site, id) = scheduled(nodes);
     site.skip_to(FIRST + 28 * MINUTE);
     site.fire("Disk/a");
@@ -91,7 +91,7 @@ fn expiring_the_active_one_ends_only_this_window(nodes: usize) {
     site.assert_silenced_by(&active["id"]);
 }
 
-fn expiring_the_pending_one_ends_the_series(nodes: usize) {
+fn expiring_the_pending_silence_ends_the_series(nodes: usize) {
     let (mut site, _) = scheduled(nodes);
     site.skip_to(FIRST + MINUTE);
     let [_, pending] = site.silences(["active", "pending"]);

@@ -5,7 +5,7 @@ use super::site::{HOUR, PLAIN, Site};
 on_one_node_and_three!(
     a_silence_that_runs_out_causes_one_notification,
     a_silence_that_is_expired_causes_one_notification,
-    a_silence_that_is_undone_causes_none,
+    a_silence_that_is_undone_causes_no_extra_notification,
     an_alert_that_began_silenced_gets_its_first_notification,
     of_two_silences_the_last_end_counts,
     an_alert_that_resolved_meanwhile_is_notified_as_resolved,
@@ -39,7 +39,7 @@ fn a_silence_that_is_expired_causes_one_notification(nodes: usize) {
     assert_eq!(site.sent("on-call")[1].reason, "repeat interval elapsed");
 }
 
-fn a_silence_that_is_undone_causes_none(nodes: usize) {
+fn a_silence_that_is_undone_causes_no_extra_notification(nodes: usize) {
     let mut site = repeating(nodes);
     let id = site.silence("mistake", HOUR);
     site.until(70);

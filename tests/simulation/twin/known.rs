@@ -26,7 +26,7 @@ pub fn keep(harm: Harm, life: &Life) {
 }
 
 #[test]
-fn what_was_found_fails_until_it_is_mended_and_never_after() {
+fn a_recorded_finding_reproduces_unless_it_is_marked_as_mended() {
     let found: Vec<Found> = FOUND.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(!found.is_empty());
     let surprises = child::on_all_processors(found, |Found { harm, is_mended, life }| {

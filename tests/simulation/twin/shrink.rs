@@ -7,9 +7,9 @@ pub fn shrink<L: Clone + PartialEq>(mut life: L, cuts: fn(&L) -> Vec<L>, still_f
     loop {
         let before = life.clone();
         // The list of cuts changes with each one that is taken; going on at the same place tries each about once.
-        let mut place = 0;
-        while let Some(smaller) = cuts(&life).into_iter().nth(place) {
-            if still_fails(&smaller) { life = smaller } else { place += 1 }
+        let mut position = 0;
+        while let Some(smaller) = cuts(&life).into_iter().nth(position) {
+            if still_fails(&smaller) { life = smaller } else { position += 1 }
         }
         if life == before {
             return life;

@@ -172,7 +172,7 @@ impl<'a> Truth<'a> {
 /// Adds a way for each webhook to which the file routes this instance of the problem.
 fn add_ways<'a>(of_alert: &mut WaysByUrl<'a>, file: &'a Config, problem: &Problem, instance: usize) {
     for Taken { route, group_key, .. } in file.routes_of(&problem.labels(instance)) {
-        for (place, webhook) in file.receivers[&route.receiver].iter().enumerate() {
+        for (position, webhook) in file.receivers[&route.receiver].iter().enumerate() {
             let way = Way {
                 file,
                 route,
@@ -180,7 +180,7 @@ fn add_ways<'a>(of_alert: &mut WaysByUrl<'a>, file: &'a Config, problem: &Proble
                 send_resolved: webhook.send_resolved,
                 timeout: webhook.timeout,
             };
-            of_alert.entry(file.url(&route.receiver, place, &problem.team)).or_default().push(way);
+            of_alert.entry(file.url(&route.receiver, position, &problem.team)).or_default().push(way);
         }
     }
 }

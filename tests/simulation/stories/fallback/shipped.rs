@@ -75,7 +75,7 @@ fn no_end_is_sent_to_the_fallback(nodes: usize) {
 }
 
 #[test]
-fn the_second_fallback_of_the_manual_is_told_when_the_first_fails_too() {
+fn the_second_fallback_of_the_manual_is_notified_when_the_first_fails_too() {
     let manual = include_str!("../../../../docs/operate.md");
     let routes = manual.split("```").find(|block| block.contains("second-fallback")).unwrap();
     let routes = routes.strip_prefix("yaml\n").unwrap().replace('\n', "\n  ");

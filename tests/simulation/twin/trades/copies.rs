@@ -55,8 +55,8 @@ impl Circumstances<'_> {
             return Some(Trade::CopyFromEachSide);
         }
 
-        let place = allowances.iter().position(|allowance| allowance.covers(copy))?;
-        Some(allowances.remove(place).trade)
+        let index = allowances.iter().position(|allowance| allowance.covers(copy))?;
+        Some(allowances.remove(index).trade)
     }
 
     /// How long after its cause a message may leave.
