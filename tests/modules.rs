@@ -30,11 +30,11 @@ const PARTS: [(&str, &str); 6] = [
 
 /// The files on an alert's way through `pipeline`, each importing only from those before it.
 const FILES: [(&str, &str); 5] = [
-    ("routing", "tree misses watches plan"),
+    ("routing", "tree mismatches watches plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
-    ("stages", "mute content retried"),
-    ("delivery", "attempt state episodes refusals missed queue pending permit wait send"),
-    ("dispatch", "catch_up fates flush attempt runner"),
+    ("stages", "mute content between_flushes"),
+    ("delivery", "attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
+    ("dispatch", "catch_up undelivered flush attempt runner"),
 ];
 
 /// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.
@@ -57,14 +57,14 @@ const ORDERS: &[(&str, &str)] = &[
     ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
     ("web/ui/editor", "untouched duration repeat preview editor_form mod undo"),
-    ("web/ui/why", "dropped decision_text checks fates story explanation incidents verdict ended steps why_search"),
+    ("web/ui/why", "dropped decision_text checks outcomes story explanation incidents verdict ended steps why_search"),
     ("web/ui/report", "chart shift"),
     ("web/ui/cluster", "reachability ready"),
     ("web/ui/status", "receivers send_test"),
     (
         "carillonctl",
         "terminal table settings error model output parse args server context configuration rehearsing past alert \
-         silence receiver cluster doctor drill commands help walk complete command_line",
+         silence receiver cluster doctor drill commands help arg_scanner complete command_line",
     ),
     (
         "carillonctl/configuration",
@@ -89,7 +89,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/doctor", "answers examine coverage show"),
     (
         "carillonctl/drill",
-        "record run safety script verdict report show live webhook visit fleet signals leftovers conduct",
+        "record run safety script verdict report show live webhook visit nodes signals leftovers conduct",
     ),
 ];
 

@@ -260,10 +260,10 @@ const _: () = {
     assert!(3 * ms(CLAIM_RENEWAL) < ms(CLAIM_AGE_MAX), "a claim has to survive two lost packets");
     assert!(
         ms(CLAIM_AGE_MAX) + ms(QUESTION_LIMIT) < ms(SEND_DEADLINE_SLACK),
-        "a dead node's claim ends before the floor"
+        "a dead node's claim ends before the send deadline"
     );
     assert!(ms(QUESTION_LIMIT) <= ms(SEND_DEADLINE_SLACK_STARVED));
-    assert!(2 * ms(SLOT_WAIT_MAX) < ms(SEND_DEADLINE_SLACK), "a lane moves before the floor");
+    assert!(2 * ms(SLOT_WAIT_MAX) < ms(SEND_DEADLINE_SLACK), "a slot is free before the send deadline");
     assert!(ms(CONNECT_FIRST) < ms(CONNECT_PATIENT));
     assert!(ms(CONNECT_PATIENT) < ms(ATTEMPT_LIMIT) && ms(ATTEMPT_LIMIT) <= ms(ATTEMPT_LIMIT_MAX));
     assert!(ms(LONGEST_WAIT.start) < ms(EPISODE_MIN), "each flush gets a retry");

@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 use clap::{ArgAction, CommandFactory as _, FromArgMatches as _, error::ErrorKind};
 
 use super::{
+    arg_scanner::ArgScanner,
     commands::Cli,
     complete,
     error::LineError,
     help::{page, suggest, tree::path},
     settings,
-    walk::ArgScanner,
 };
 
 /// Boolean flags that are true by default.

@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 
 use super::{
+    arg_scanner::{ArgScanner, is_boolean},
     help::{
         examples,
         page::{self, about},
         tree::{leaves, path},
     },
-    walk::{ArgScanner, is_boolean},
 };
 
 /// The completion script for bash. It asks the program for candidates, so it stays valid when commands or flags change.

@@ -10,6 +10,7 @@
 //! called a rehearsal. The commands in `past` show past alerts and notifications.
 
 mod alert;
+mod arg_scanner;
 mod args;
 mod cluster;
 mod command_line;
@@ -34,7 +35,6 @@ mod table;
 mod terminal;
 #[cfg(test)]
 mod testing;
-mod walk;
 
 use std::{
     io::{self, Write},

@@ -14,8 +14,8 @@ use super::{
     ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
     identity::Identity,
     memberlist::streams::StreamEvent,
-    strangers::RejectedTrafficLog,
-    streams::{frames::StreamError, seal::Keyring},
+    rejected_traffic::RejectedTrafficLog,
+    streams::{frames::StreamError, keyring::Keyring},
     swim::Verdict,
     wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
 };

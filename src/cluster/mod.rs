@@ -29,10 +29,10 @@ pub mod metrics;
 pub mod network;
 mod node;
 mod peers;
+mod rejected_traffic;
 mod route;
 mod settle;
 pub mod sim;
-mod strangers;
 mod streams;
 mod swim;
 mod wire;
@@ -54,7 +54,7 @@ pub use self::{
     metrics::ClusterMetrics,
     network::{Datagrams, Network, Stream},
     streams::{
-        seal::{KeyError, SecretKey},
+        keyring::{KeyError, SecretKey},
         tls::{ClusterTls, TlsFileError},
     },
 };

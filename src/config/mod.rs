@@ -25,12 +25,12 @@ mod manual;
 pub mod model;
 pub mod places;
 mod references;
+mod rollback;
 mod schema;
 pub mod secret_files;
 pub mod server_flags;
 #[cfg(test)]
 mod tests;
-mod way_back;
 
 use std::{
     path::{Path, PathBuf},
@@ -293,7 +293,7 @@ fn decode(
     }
     refuse_faults(&mut decoder, others)?;
 
-    let refused_by_alertmanager = way_back::refused_by_alertmanager(&file);
+    let refused_by_alertmanager = rollback::refused_by_alertmanager(&file);
     let ignored_parts = extra.map(|extra| extra.ignored_parts(&file, &added)).unwrap_or_default();
     decoder.warnings.extend_from_slice(&ignored_parts);
 

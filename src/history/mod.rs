@@ -5,7 +5,7 @@
 //! Kafka. [`shadow`] compares the notifications of an Alertmanager with those that a shadow node beside it would have
 //! sent.
 
-pub mod account;
 pub mod decision_log;
 pub mod event_recorder;
+pub mod merged;
 pub mod shadow;

@@ -6,7 +6,7 @@
 
 pub mod common;
 mod notification;
-mod plainer;
+mod plain_text_retry;
 mod registry;
 pub mod services;
 pub mod trial;
@@ -131,5 +131,5 @@ pub enum BuildError {
 /// # Errors
 /// A configured certificate, key or proxy cannot be used.
 pub fn build(config: &IntegrationConfig, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
-    Ok(plainer::wrap(config.settings.build(context)?, config.kind))
+    Ok(plain_text_retry::wrap(config.settings.build(context)?, config.kind))
 }

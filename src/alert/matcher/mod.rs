@@ -5,13 +5,13 @@
 
 mod classic;
 mod parse;
-mod slip;
+mod typo;
 mod utf8;
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
 pub use parse::{Notice, ParseMode, Parsed, parse_matcher, parse_matchers, parse_with_notice, valid_label_name};
-pub use slip::MatcherTypo;
+pub use typo::MatcherTypo;
 
 use super::Labels;
 pub use crate::go::re2::PatternBudget;

@@ -18,6 +18,7 @@
 mod background;
 mod damage;
 mod disk;
+mod dry_run;
 mod engine;
 mod file_times;
 mod journal;
@@ -28,7 +29,6 @@ mod queue;
 mod replies;
 pub mod snapshot;
 pub mod timestamp;
-mod untouched;
 mod write_buffer;
 mod writer;
 
@@ -46,12 +46,12 @@ use std::{
 
 pub use background::Background;
 pub use disk::{DATABASE, Directory, Disk, JOURNAL, SmallFiles};
+pub use dry_run::DryRunDisk;
 pub use file_times::FileTimes;
 pub use memory::MemoryDisk;
 pub use overlay::Overlay;
 use snapshot::{Salvaged, SnapshotError, Stored};
 use tokio::sync::oneshot;
-pub use untouched::DryRunDisk;
 use writer::Shared;
 
 use crate::base::{clock::Clock, metrics::Metrics};

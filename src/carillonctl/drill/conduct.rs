@@ -9,8 +9,8 @@ use tokio::{
 };
 
 use super::{
-    fleet::{DrillNodes, Visited},
     live::Live,
+    nodes::{DrillNodes, Visited},
     record::{PROBE, RESEND, Record, Silence, State, alert_name},
     run::Run,
     safety::Refusal,

@@ -11,9 +11,9 @@
 //! step to one node.
 
 mod conduct;
-mod fleet;
 mod leftovers;
 mod live;
+mod nodes;
 mod record;
 mod report;
 mod run;
@@ -37,8 +37,8 @@ use tokio::net::TcpListener;
 
 use self::{
     conduct::{Drill, Troubles},
-    fleet::DrillNodes,
     live::Live,
+    nodes::DrillNodes,
     record::{Record, State, Timers},
     report::{Outcome, Report},
     run::Run,

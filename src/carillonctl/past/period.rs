@@ -7,7 +7,7 @@ use crate::{
     },
     carillonctl::error::CtlError,
     go::text::{parse_prometheus_duration, parse_time},
-    history::account::report::ReportOptions,
+    history::merged::report::ReportOptions,
 };
 
 /// The flags of `report` and `replay`.

@@ -10,7 +10,7 @@ use crate::{
         table::Table, terminal::wrapped,
     },
     history::{
-        account::report::{Report, ReportOptions},
+        merged::report::{Report, ReportOptions},
         shadow::{Comparison, Difference, Tally},
     },
 };

@@ -7,7 +7,7 @@
 //! [`wire`] has the format and [`MemberTable`] the members, both without I/O. `streams` and `tls` carry the messages,
 //! and `node::alertmanagers` drives them from the node's task.
 
-mod guest;
+mod member_table;
 mod msgpack;
 pub(super) mod records;
 pub(super) mod streams;
@@ -18,4 +18,4 @@ pub mod wire;
 #[allow(clippy::disallowed_methods, reason = "tests need a moment to start from")]
 mod tests;
 
-pub use self::guest::{META, MemberTable, Output, Remote};
+pub use self::member_table::{META, MemberTable, Output, Remote};

@@ -17,7 +17,7 @@ use crate::cluster::{
     network::Datagrams,
     peers::{Peer, Peers, Status},
     route::Route,
-    streams::{link, seal::ReplayFilter},
+    streams::{keyring::ReplayFilter, link},
     wire::{
         BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
         VERSION_MIN,

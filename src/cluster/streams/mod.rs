@@ -4,6 +4,6 @@
 pub(super) mod exchange;
 pub(super) mod frames;
 pub(super) mod handshake;
+pub(super) mod keyring;
 pub(super) mod link;
-pub(super) mod seal;
 pub mod tls;

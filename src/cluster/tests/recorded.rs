@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::super::{
     SecretKey,
     codec::SwimCodec,
-    streams::{frames::AssociatedData, seal::Keyring},
+    streams::{frames::AssociatedData, keyring::Keyring},
     wire::{BODY_HEAD_BYTES, Message, PACKET_HEAD_BYTES, cluster_id, identity_hash},
 };
 use crate::base::random::Random;

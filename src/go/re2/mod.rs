@@ -7,21 +7,21 @@
 //! A common simple pattern, such as `a|b` or `web-.*`, is a *shape*, and is matched without compiling it ([`shape`]).
 //! Any other pattern is a *program*, which is compiled to an NFA for the crate's engines ([`program`]).
 
-mod allowance;
 mod ast;
+mod budget;
 mod distinct;
 mod example;
 mod parse;
 mod program;
 mod shape;
 mod shared;
-mod sieve;
+mod trigram_filter;
 
 use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 
-pub use self::{allowance::PatternBudget, distinct::distinguishing, example::examples};
+pub use self::{budget::PatternBudget, distinct::distinguishing, example::examples};
 use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 

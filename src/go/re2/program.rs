@@ -23,7 +23,7 @@ use super::{
     ast::{self, Node},
     parse, shape,
     shared::Shared,
-    sieve::TrigramFilter,
+    trigram_filter::TrigramFilter,
 };
 use crate::base::blocking;
 

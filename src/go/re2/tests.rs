@@ -632,7 +632,7 @@ proptest! {
     fn the_trigram_filter_passes_every_text_that_the_crate_matches(
         pattern in pattern_of(r"a k ak aka kak kka AKK aak? akk* ka+k aÉk a\x{212a}a . .* [ak] \B (?i) ()"),
     ) {
-        let filter = sieve::TrigramFilter::of(&parse::parse(&anchored(&pattern)).unwrap());
+        let filter = trigram_filter::TrigramFilter::of(&parse::parse(&anchored(&pattern)).unwrap());
         let program = matcher_program(&pattern).unwrap();
 
         for text in [all_texts("ak", 8), all_texts("aAkKéÉ\u{212a}", 3)].concat() {

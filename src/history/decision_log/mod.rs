@@ -19,10 +19,10 @@ mod merge;
 mod model;
 mod peer_query;
 mod query;
+mod read_limiter;
 mod reader;
 mod recent;
 mod repeats;
-mod room;
 mod scan;
 mod silence_activity;
 mod wire;
@@ -58,10 +58,10 @@ pub use self::{
         UnknownOutcome, Why,
     },
     query::{LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
+    read_limiter::{DownloadPermit, HISTORY_BYTES_MAX, HistoryPermit, ReadLimiter},
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},
-    room::{DownloadPermit, HISTORY_BYTES_MAX, HistoryPermit, ReadLimiter},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
 };
 use crate::{

@@ -14,7 +14,7 @@ use super::{
     model::{Decision, Outcome},
     peer_query,
     query::{LIMIT_BULK, Query},
-    room::ReadLimiter,
+    read_limiter::ReadLimiter,
     scan::Scan,
     silence_activity::{self, SilenceActivity},
 };

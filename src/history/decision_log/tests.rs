@@ -12,7 +12,7 @@ use crate::{
         clock::Clock,
         storage::{Directory, MemoryDisk, SmallFiles as _, testing::metrics},
     },
-    history::account::{Gap, MergedHistory},
+    history::merged::{Gap, MergedHistory},
 };
 
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 4 << 20, age_max: Duration::from_secs(120 * 3600) };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::record::{Fallback, Sent};
-use crate::{base::clock::Time, go::text::format_go_duration, history::account::report::ReportOptions};
+use crate::{base::clock::Time, go::text::format_go_duration, history::merged::report::ReportOptions};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]

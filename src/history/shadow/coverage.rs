@@ -2,7 +2,7 @@
 //! two configurations were the same. Does no I/O.
 
 use super::record::{ConfigMatch, Reading};
-use crate::{base::clock::Time, history::account::report::ReportOptions};
+use crate::{base::clock::Time, history::merged::report::ReportOptions};
 
 const GAPS_MAX: usize = 10;
 /// The text for a gap in which the shadow was not running. After each start, the shadow only notes which alerts are

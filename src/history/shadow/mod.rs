@@ -25,8 +25,8 @@ pub use self::{
     },
 };
 use super::{
-    account::report::ReportOptions,
     decision_log::{DecisionsConfig, Query},
+    merged::report::ReportOptions,
 };
 use crate::base::{
     blocking,

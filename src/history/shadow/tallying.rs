@@ -16,7 +16,7 @@ use super::{
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
-    history::{account::report::ReportOptions, decision_log::Query},
+    history::{decision_log::Query, merged::report::ReportOptions},
 };
 
 /// The maximum number of entries in each list of a [`Comparison`].

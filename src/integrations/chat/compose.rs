@@ -10,10 +10,10 @@ use crate::{
     integrations::{
         Form, Notification,
         common::{
-            fallback::{self, SubstituteText},
             limit::largest,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
             shorten::{Shortener, Syntax},
+            substitute::{self, SubstituteText},
             text::{key_hash, truncate_bytes},
         },
     },
@@ -121,7 +121,7 @@ impl<'a> Composer<'a> {
             id: self.notification.id(&origin.to_string()),
             origin,
             is_firing: self.notification.is_firing(),
-            subject: if title.is_empty() { one_line(&fallback::subject(self.notification)) } else { title.clone() },
+            subject: if title.is_empty() { one_line(&substitute::subject(self.notification)) } else { title.clone() },
             title,
             text: String::new(),
             mentions: Mentions::default(),

@@ -2,7 +2,6 @@
 
 pub mod address;
 pub mod choice;
-pub mod fallback;
 pub mod http_status;
 pub mod inherit;
 pub mod json;
@@ -12,4 +11,5 @@ pub mod message;
 pub mod payload;
 pub mod sender;
 pub mod shorten;
+pub mod substitute;
 pub mod text;

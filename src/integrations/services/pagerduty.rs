@@ -18,10 +18,11 @@ use crate::{
         BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings,
         Shared,
         common::{
-            fallback, http_status,
+            http_status,
             inherit::inherit_url,
             json,
             sender::{Render, Sender},
+            substitute,
             text::key_hash,
         },
         registry::default_template,
@@ -211,7 +212,7 @@ impl PagerDuty {
         let mut summary = render.runes("description", &config.description, SUMMARY_RUNES_MAX)?;
         // The API refuses an event without a summary.
         if summary.trim().is_empty() {
-            summary = fallback::subject(notification);
+            summary = substitute::subject(notification);
         }
 
         Ok(Event {

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     cluster::{Program, ReadReason, View},
     pipeline::notify::{
-        due,
+        dedup,
         peer::claims::{KeyId, Name, Roster},
     },
     state::{
@@ -145,7 +145,7 @@ impl Alertmanagers {
     /// Such a group's flush times count from the Alertmanager's log entry, which is the very moment at which they send.
     /// A node that went first would race them.
     fn is_their_group(&self, key: &LogKey) -> bool {
-        let open = self.nflog.peek(key).filter(|entry| due::says_firing(entry));
+        let open = self.nflog.peek(key).filter(|entry| dedup::says_firing(entry));
         let id = KeyId::of(key);
         let mut groups = self.their_groups.lock();
         let Some(entry) = open else {

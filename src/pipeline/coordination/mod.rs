@@ -32,10 +32,10 @@ mod asking;
 mod claims;
 mod decision_queries;
 mod expiring;
-mod foreign;
 mod gate;
 mod membership;
 mod message;
+mod mismatched_peers;
 mod monitor;
 mod peer;
 mod publish;
@@ -56,9 +56,9 @@ use self::{
     answering::Answerer,
     asking::{Asker, Questions},
     claims::ClaimDriver,
-    foreign::MismatchedPeers,
     gate::Gate,
     membership::Membership,
+    mismatched_peers::MismatchedPeers,
     monitor::Monitor,
     peer::ClusterPeer,
     publish::Publisher,

@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use super::{
     claims::ClaimDriver,
-    foreign::MismatchedPeers,
     message::{self, Answer, Ask, kind, kind_number},
+    mismatched_peers::MismatchedPeers,
     publish::Publisher,
 };
 use crate::{

@@ -11,7 +11,9 @@ use crate::{
     net::trace::{self, Span},
     pipeline::{
         grouping::target::Target,
-        notify::{FailureReason, NotifyError, Reason, Receipt, decide::Wait, floor::SendDeadline, peer::Failing},
+        notify::{
+            FailureReason, NotifyError, Reason, Receipt, decide::Wait, peer::Failing, send_deadline::SendDeadline,
+        },
         stages::content::Content,
     },
     state::{

@@ -15,7 +15,7 @@
 
 pub(super) mod attempt;
 mod episodes;
-pub(super) mod missed;
+pub(super) mod failed_first_attempts;
 pub(super) mod pending;
 pub(super) mod permit;
 pub(super) mod queue;

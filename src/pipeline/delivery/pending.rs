@@ -27,8 +27,8 @@ use crate::{
         notify::{
             Peer,
             decide::{Wait, WaitReason},
-            due::{Dedup, DedupStatus},
-            owed::FailureKind,
+            dedup::{Dedup, DedupStatus},
+            undelivered::FailureKind,
         },
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,

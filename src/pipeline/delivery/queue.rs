@@ -18,7 +18,7 @@ use tokio::{sync::Notify, time::Instant};
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
     episodes::Episodes,
-    missed::FailedFirstAttempts,
+    failed_first_attempts::FailedFirstAttempts,
     refusals::Refusals,
     state::{Action, Delivery, DeliveryStatus, Event, Stage},
 };
@@ -40,10 +40,10 @@ use crate::{
         notify::{
             Peer, Progress, Reason,
             decide::WaitReason,
-            floor::SendDeadline,
-            lanes::{AttemptLimiter, IntegrationKey},
+            limiter::{AttemptLimiter, IntegrationKey},
             peer::{AttemptEnd, Failing, HandOver},
             retry::{self, BackOff, Failures},
+            send_deadline::SendDeadline,
         },
         parts::DispatcherParts,
         routing::plan::{Epoch, IntegrationInfo},

@@ -12,8 +12,8 @@ use crate::{
     },
     pipeline::notify::{
         Progress,
-        floor::SendDeadline,
         retry::{BackOff, Failures},
+        send_deadline::SendDeadline,
     },
 };
 

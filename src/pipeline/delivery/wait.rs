@@ -30,9 +30,9 @@ use crate::{
         },
         parts::DispatcherParts,
         stages::{
+            between_flushes::BetweenFlushes,
             content::{Composer, Content},
             mute,
-            retried::BetweenFlushes,
         },
     },
     state::{

@@ -16,7 +16,7 @@ use crate::{
             logs::{self, IntegrationEntry},
             sweep::GroupSweeper,
         },
-        notify::due::Dedup,
+        notify::dedup::Dedup,
         parts::DispatcherParts,
         report::Reporter,
         stages::{

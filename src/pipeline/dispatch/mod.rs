@@ -14,9 +14,9 @@
 
 mod attempt;
 mod catch_up;
-pub(super) mod fates;
 mod flush;
 mod runner;
+pub(super) mod undelivered;
 
 use std::{
     cell::LazyCell,
@@ -30,7 +30,7 @@ use std::{
 
 use parking_lot::RwLock;
 
-use self::{catch_up::CatchUp, fates::UndeliveredLookup, runner::Runner};
+use self::{catch_up::CatchUp, runner::Runner, undelivered::UndeliveredLookup};
 use crate::{
     alert::{Change, Entry, Fingerprint, Labels},
     base::{
@@ -42,7 +42,7 @@ use crate::{
     config::Receiver,
     net::trace,
     pipeline::{
-        delivery::{missed::FailedByIntegration, queue::Deliveries},
+        delivery::{failed_first_attempts::FailedByIntegration, queue::Deliveries},
         grouping::{groups::Groups, placement::Placer, timers::Timers},
         inhibit::Inhibitor,
         notify::{Peer, peer::PeerGroup},
@@ -61,7 +61,7 @@ pub use super::{
     delivery::{attempt::HeldEnds, state::DeliveryStatus},
     grouping::members::AlertState,
     parts::DispatcherParts,
-    routing::{misses::Mismatch, plan::Plan},
+    routing::{mismatches::Mismatch, plan::Plan},
     views::{GroupSnapshot, GroupView, IntegrationLog, IntegrationStatus, Selection},
 };
 

@@ -4,7 +4,7 @@ use super::{group::GroupState, logs::IntegrationEntry};
 use crate::{
     base::clock::Time,
     pipeline::{
-        notify::{Peer, due::AlertSnapshot},
+        notify::{Peer, dedup::AlertSnapshot},
         parts::DispatcherParts,
     },
 };

@@ -15,9 +15,9 @@ use crate::{
     history::decision_log::{Group as Named, Run},
     pipeline::{
         notify::{
-            due::{AlertSnapshot, Flush},
-            owed::UndeliveredFirings,
+            dedup::{AlertSnapshot, Flush},
             peer::{AlertSummary, SummaryStatus},
+            undelivered::UndeliveredFirings,
         },
         routing::plan::RouteInfo,
     },

@@ -13,7 +13,7 @@ use crate::{
     base::clock::Time,
     pipeline::{
         notify::{
-            due::{self, AlertSnapshot, Dedup, NotifiedAs},
+            dedup::{self, AlertSnapshot, Dedup, NotifiedAs},
             grid,
         },
         routing::plan::RouteInfo,
@@ -206,7 +206,7 @@ impl Joining<'_> {
             Trigger::Event | Trigger::RepeatedEnd | Trigger::Start | Trigger::Adopted => Arrival::Opens,
             Trigger::Reload { .. } => Arrival::OpensAtReload,
             Trigger::Reopened => {
-                let open = self.logs().flatten().filter(|log| due::says_firing(log));
+                let open = self.logs().flatten().filter(|log| dedup::says_firing(log));
                 let last_tick = open.map(|log| log.due_at).max();
                 last_tick.map_or(Arrival::Opens, |last_tick| Arrival::Reopens { last_tick })
             }

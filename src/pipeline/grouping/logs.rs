@@ -7,7 +7,7 @@ use crate::{
     alert::Phase,
     base::clock::{Time, delta},
     pipeline::{
-        notify::due::{AlertSnapshot, Dedup, Muting},
+        notify::dedup::{AlertSnapshot, Dedup, Muting},
         routing::plan::IntegrationInfo,
     },
     state::nflog::{LogEntry, LogKey, Nflog, PAST_KEPT},

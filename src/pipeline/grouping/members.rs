@@ -9,7 +9,7 @@ use crate::{
     },
     base::clock::Time,
     pipeline::notify::{
-        due::{AlertSnapshot, Muting},
+        dedup::{AlertSnapshot, Muting},
         peer::PeerEnd,
     },
     state::nflog::AlertHash,

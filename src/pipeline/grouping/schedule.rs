@@ -15,7 +15,7 @@ use crate::{
         durations::{CLOCK_ERROR, PAUSE_MISSES_FLUSHES, SAME_FLUSH},
     },
     pipeline::notify::{
-        due::Flush,
+        dedup::Flush,
         grid::{last_until, nanos, next_after, plus},
         peer::FlushTimes,
     },

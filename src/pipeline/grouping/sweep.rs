@@ -16,7 +16,7 @@ use crate::{
         durations::{DRILL_END_DUE_MAX, END_DUE_MAX, EPISODE_MIN, SAME_FLUSH},
     },
     pipeline::{
-        notify::due::{Dedup, NotifiedAs},
+        notify::dedup::{Dedup, NotifiedAs},
         parts::DispatcherParts,
         routing::plan::IntegrationInfo,
     },

@@ -8,9 +8,9 @@ use tokio::time::Instant;
 
 use super::{
     Notification, Reason,
-    floor::SendDeadline,
     migration::Precedence,
     peer::{PeerAttempts, PeerWaits, Position},
+    send_deadline::SendDeadline,
 };
 use crate::base::{
     clock::Time,

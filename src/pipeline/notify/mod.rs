@@ -20,17 +20,17 @@
 //! depends on gossip, HTTP routes or disks.
 
 pub mod decide;
-pub mod due;
-mod fact;
-pub mod floor;
+pub mod dedup;
 pub mod grid;
 pub mod integration;
-pub mod lanes;
+pub mod limiter;
 pub mod migration;
 pub mod mute;
-pub mod owed;
 pub mod peer;
 pub mod retry;
+pub mod send_deadline;
+mod snapshot;
+pub mod undelivered;
 
 pub use crate::integrations::{
     BodySent, Degradations, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason,

@@ -5,7 +5,7 @@ use std::{collections::HashMap, time::Duration};
 
 use tokio::time::Instant;
 
-use crate::pipeline::notify::lanes::IntegrationKey;
+use crate::pipeline::notify::limiter::IntegrationKey;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 

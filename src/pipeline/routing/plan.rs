@@ -20,7 +20,8 @@ use crate::{
     pipeline::{
         inhibit::Inhibitor,
         notify::{
-            Integration, Notifier, integration::Counters, lanes::IntegrationKey, mute::Intervals, retry::LatencyWindow,
+            Integration, Notifier, integration::Counters, limiter::IntegrationKey, mute::Intervals,
+            retry::LatencyWindow,
         },
     },
     state::nflog::LogKey,

@@ -16,7 +16,7 @@ use crate::{
         grouping::{group::GroupState, target::Target},
         notify::{
             BodySent, Notification, Reason, ReceiverData,
-            due::{AlertSnapshot, Dedup, DedupSettings, DedupStatus, NotifiedAs},
+            dedup::{AlertSnapshot, Dedup, DedupSettings, DedupStatus, NotifiedAs},
         },
         parts::DispatcherParts,
         routing::plan::{IntegrationInfo, RouteInfo},

@@ -10,6 +10,6 @@
 //! Each flush runs these stages itself, so a group with nothing to send needs no task. The wait and send stages follow
 //! in `delivery`, which runs these stages again after each wait. `between_flushes` has the extra rules for those runs.
 
+pub(crate) mod between_flushes;
 pub(super) mod content;
 pub(super) mod mute;
-pub(crate) mod retried;

@@ -8,7 +8,7 @@ use crate::{
     pipeline::{
         grouping::group::GroupState,
         notify::{
-            due::{AlertSnapshot, Muting},
+            dedup::{AlertSnapshot, Muting},
             mute::{self, Mute, Suppressed},
         },
     },

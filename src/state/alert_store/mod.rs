@@ -6,11 +6,11 @@
 //!
 //! One lock guards the map, and a batch of posts takes it once. Callbacks run without the lock.
 
-mod absence;
 mod budget;
 mod dropped;
+mod eviction_candidates;
 mod limit;
-mod spare;
+mod post_tracker;
 mod table;
 mod tombstones;
 
@@ -26,7 +26,7 @@ use std::{
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use self::{
-    absence::{PostTracker, grace_until},
+    post_tracker::{PostTracker, grace_until},
     table::Table,
 };
 use crate::{

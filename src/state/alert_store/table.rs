@@ -8,8 +8,8 @@ use super::{
     AlertsConfig, PutOutcome,
     budget::{self, Admission, Budget, IncomingAlert, NameId, Routing},
     dropped::{DropCause, DroppedNames},
+    eviction_candidates::EvictionCandidates,
     limit::Limiter,
-    spare::EvictionCandidates,
     tombstones::Tombstones,
 };
 use crate::{

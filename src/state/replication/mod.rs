@@ -4,7 +4,7 @@
 //! go to the outbox, which also keeps the digests current. Records of peers go to [`Replica::merge`].
 //! [`AlertPersister`] keeps alerts on disk. This module knows nothing of members, packets or timeouts.
 
-mod keeper;
+mod persister;
 mod wire;
 
 use std::sync::{
@@ -27,7 +27,7 @@ use crate::{
     cluster::{Digest, Missing, Scope},
 };
 
-pub use keeper::{AlertPersister, STORED_END_AGE_MAX};
+pub use persister::{AlertPersister, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 
 /// The maximum size in bytes of an alert's annotations up to which peers get all of them.

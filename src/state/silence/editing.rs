@@ -6,9 +6,9 @@ use std::{sync::Arc, time::Duration};
 use super::{
     Act, Draft, ExpireError, InvalidSilence, NotDurable, SetError, Silence, SilenceChange, SilenceId, Silences, State,
     User, change, is_news,
-    ledger::SilenceTable,
     model::{self, Checked, Refusal},
     renewal::{self, Recurrence},
+    table::SilenceTable,
     wire,
 };
 use crate::{

@@ -12,11 +12,11 @@ mod editing;
 mod ended;
 mod index;
 mod label_names;
-mod ledger;
 mod model;
 mod renewal;
 mod rights;
 mod schedule;
+mod table;
 mod wire;
 
 use std::{
@@ -30,8 +30,8 @@ use std::{
 };
 
 use chrono::TimeDelta;
-use ledger::{QueryCost, SilenceTable};
 use parking_lot::{Mutex, MutexGuard};
+use table::{QueryCost, SilenceTable};
 use wire::MeshSilence;
 
 use super::outbox::{Kind, Outbox};
@@ -53,11 +53,11 @@ use crate::{
 
 pub use ended::END_KEPT_FOR;
 pub use label_names::{LABEL_NAMES, limits_label_names, matches};
-pub use ledger::Counts;
 pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update};
 pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, Schedule, ScheduleError, Window};
+pub use table::Counts;
 
 /// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "silences";

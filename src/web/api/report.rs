@@ -16,11 +16,11 @@ use super::{
     serialized,
 };
 use crate::history::{
-    account::{
+    decision_log::{DownloadPermit, Query},
+    merged::{
         MergedHistory,
         report::{Report, ReportOptions, Row},
     },
-    decision_log::{DownloadPermit, Query},
 };
 
 pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {

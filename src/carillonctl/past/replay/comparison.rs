@@ -19,7 +19,7 @@ use crate::{
         },
         table::Table,
     },
-    history::account::report::{Report, ReportOptions, Row},
+    history::merged::report::{Report, ReportOptions, Row},
 };
 
 #[derive(Default)]

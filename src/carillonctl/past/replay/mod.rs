@@ -35,7 +35,7 @@ use crate::{
     },
     config::{Loaded, Route},
     go::url::Url,
-    history::account::report::ReportOptions,
+    history::merged::report::ReportOptions,
     state::silence::ACK_PREFIX,
 };
 

@@ -14,11 +14,11 @@ use crate::{
     },
     config::Loaded,
     history::{
-        account::{
+        decision_log::{Muted, Query},
+        merged::{
             Collector, MergedHistory,
             report::{Report, ReportOptions},
         },
-        decision_log::{Muted, Query},
     },
     pipeline::Router,
 };

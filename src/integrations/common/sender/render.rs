@@ -8,7 +8,7 @@ use crate::{
     go::yaml::{Payload, emit::Doc},
     integrations::{
         Degradation, Form, Notification, NotifyError,
-        common::{choice, fallback::SubstituteText, http_status, markup, payload, text::truncate_runes},
+        common::{choice, http_status, markup, payload, substitute::SubstituteText, text::truncate_runes},
     },
     template::{Data, Rendered, TemplateError, html_escaped},
 };

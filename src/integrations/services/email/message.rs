@@ -18,9 +18,9 @@ use crate::{
     integrations::{
         Degradation, Degradations, Form, Notification,
         common::{
-            fallback::SubstituteText,
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
             shorten::{Shortener, Syntax},
+            substitute::SubstituteText,
         },
     },
     template::{Data, Rendered, TemplateError, Templates, html_escaped},

@@ -3,7 +3,6 @@
 mod convergence;
 mod delivery;
 mod fixtures;
-mod floor;
 mod lifecycle;
 mod new_alerts;
 mod orphaned;
@@ -11,6 +10,7 @@ mod pacing;
 mod past;
 mod retries;
 mod scripted_peers;
+mod send_deadline;
 mod silenced_ends;
 mod timelines;
 mod traces;

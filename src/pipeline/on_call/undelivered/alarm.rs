@@ -8,8 +8,8 @@ use crate::{
     alert::{Alert, Entry, Fingerprint, Labels, Posted, Source, severity::Level},
     base::{clock::Time, durations::END_DUE_MAX},
     pipeline::{
-        delivery::missed::FailedFirstAttempt,
-        dispatch::fates::{UndeliveredLookup, UndeliveredStatus},
+        delivery::failed_first_attempts::FailedFirstAttempt,
+        dispatch::undelivered::{UndeliveredLookup, UndeliveredStatus},
         on_call::alarm_post::{ALARM_LIFETIME, ALARM_REFRESH, post},
         routing::watches::Watched,
     },

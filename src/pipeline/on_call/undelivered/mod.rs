@@ -25,8 +25,8 @@ use crate::{
     alert::{Fingerprint, Posted, own::is_undelivered_alarm},
     base::clock::{Clock, Time},
     pipeline::{
-        delivery::missed::FailedFirstAttempt,
-        dispatch::fates::{UndeliveredLookup, UndeliveredStatus},
+        delivery::failed_first_attempts::FailedFirstAttempt,
+        dispatch::undelivered::{UndeliveredLookup, UndeliveredStatus},
         intake::Intake,
         notify::Peer,
         routing::watches::Watched,

@@ -13,8 +13,8 @@ use super::{
 use crate::{
     alert::{Labels, Posted, own::UNDELIVERED_ID},
     pipeline::{
-        delivery::missed::FailedFirstAttempt,
-        dispatch::fates::{AlarmTimers, UndeliveredLookup},
+        delivery::failed_first_attempts::FailedFirstAttempt,
+        dispatch::undelivered::{AlarmTimers, UndeliveredLookup},
         on_call::alarm_post::{ALARM_LIFETIME, post},
         routing::watches::Watched,
     },

@@ -6,7 +6,7 @@
 
 use crate::{
     alert::{Alert, Fingerprint, Labels, label_set},
-    pipeline::{delivery::missed::FailedFirstAttempt, routing::watches::Watched},
+    pipeline::{delivery::failed_first_attempts::FailedFirstAttempt, routing::watches::Watched},
 };
 
 /// The maximum number of alerts that a description lists. Further alerts are only counted.

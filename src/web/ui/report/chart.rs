@@ -4,7 +4,7 @@ use chrono::{DurationRound as _, NaiveDateTime, TimeDelta};
 
 use crate::{
     base::clock::Time,
-    history::account::{MergedHistory, report::ReportOptions},
+    history::merged::{MergedHistory, report::ReportOptions},
     web::ui::{
         html::count,
         shared::search::Search,

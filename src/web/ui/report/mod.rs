@@ -33,11 +33,11 @@ use crate::{
     base::clock::Time,
     go::text::format_api_time,
     history::{
-        account::{
+        decision_log::{Query, Why},
+        merged::{
             FLAPPING_FROM, MergedHistory, Notified,
             report::{Report, ReportOptions, Row},
         },
-        decision_log::{Query, Why},
         shadow::{Comparison, Difference, Tally},
     },
     state::silence::Silences,

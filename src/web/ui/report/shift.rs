@@ -8,7 +8,7 @@ use crate::{
     alert::{has_heartbeat_name, matcher::Matcher, own::is_drill_alert},
     base::clock::Time,
     config::Config,
-    history::account::{
+    history::merged::{
         FLAPPING_FROM, Failure, MergedHistory,
         report::{Report, ReportOptions, Row},
     },

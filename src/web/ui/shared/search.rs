@@ -6,8 +6,8 @@ use super::{filter::Filter, filter_field::FilterField, receivers::Receivers};
 use crate::{
     base::clock::Time,
     history::{
-        account::{Gap, MergedHistory},
         decision_log::{Pattern, Query},
+        merged::{Gap, MergedHistory},
     },
     web::ui::{address::UrlBuilder, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
 };

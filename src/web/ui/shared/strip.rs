@@ -9,8 +9,8 @@ use chrono::TimeDelta;
 use crate::{
     base::clock::Time,
     history::{
-        account::FLAPPING_FROM,
         decision_log::{FIRINGS_MAX, RECENT},
+        merged::FLAPPING_FROM,
     },
     web::ui::html::Html,
 };

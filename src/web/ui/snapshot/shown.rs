@@ -7,7 +7,7 @@ use crate::{
     base::clock::Time,
     pipeline::{
         dispatch::{DeliveryStatus, GroupSnapshot},
-        notify::due::{AlertSnapshot, Dedup, DedupStatus},
+        notify::dedup::{AlertSnapshot, Dedup, DedupStatus},
     },
     state::{
         nflog::{AlertHash, LastStatus, LogEntry, LogKey},

@@ -24,8 +24,8 @@ use crate::{
     },
     config::{Loaded, server_flags::ShownFlag},
     history::{
-        account::MergedHistory,
         decision_log::{Query, RECENT, Reader},
+        merged::MergedHistory,
     },
     integrations::Degradation,
     pipeline::{

@@ -10,7 +10,7 @@ use askama::Template;
 
 use crate::{
     base::clock::Time,
-    history::account::{Gap, MergedHistory, Target},
+    history::merged::{Gap, MergedHistory, Target},
     pipeline::dispatch::Dispatcher,
     web::ui::{
         context::Context,
@@ -300,8 +300,8 @@ mod tests {
     use super::*;
     use crate::{
         history::{
-            account::Collector,
             decision_log::{Attempt, Decision, Outcome, Query, Slot},
+            merged::Collector,
         },
         web::ui::testing::{decision, noon},
     };

@@ -11,8 +11,8 @@ use crate::{
         durations::{CLAIM_AGE_MAX, CLOCK_ERROR, NETWORK_DELAY, QUESTION_LIMIT},
     },
     history::{
-        account::{AlertTimeline, Firing, Target},
         decision_log::{Alert, Decision, Muted, Outcome, Phase, Slot, Status, Why},
+        merged::{AlertTimeline, Firing, Target},
     },
 };
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use super::{decision_text, explanation::Explanation, incidents::UnsentEnd, story, verdict::Verdict};
 use crate::{
     history::{
-        account::{Gap, What},
         decision_log::{Answered, Why},
+        merged::{Gap, What},
     },
     web::ui::{
         html::{Html, Icon, Shown, html, listing, tag},

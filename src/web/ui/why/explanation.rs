@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use super::{
     checks::Check,
-    fates::{Addressee, FiringOutcome, Record},
+    outcomes::{Addressee, FiringOutcome, Record},
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels},
     base::clock::Time,
     config::Route,
     history::{
-        account::{Firing, MergedHistory, Notified},
         decision_log::Page,
+        merged::{Firing, MergedHistory, Notified},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     web::ui::{

@@ -18,8 +18,8 @@ use crate::{
     },
     config::Route,
     history::{
-        account::{Notified, Target},
         decision_log::{Status, Why},
+        merged::{Notified, Target},
     },
     pipeline::dispatch::GroupSnapshot,
     state::nflog::AlertHash,

@@ -8,8 +8,8 @@ mod decision_text;
 mod dropped;
 mod ended;
 mod explanation;
-mod fates;
 mod incidents;
+mod outcomes;
 mod steps;
 mod story;
 mod verdict;
@@ -25,7 +25,7 @@ use self::{
     checks::Checks,
     decision_text::Line,
     explanation::{Explanation, GROUPS_MAX},
-    fates::{Addressee, FiringOutcome, Record},
+    outcomes::{Addressee, FiringOutcome, Record},
     steps::Step,
     story::Picture,
     verdict::Verdict,
@@ -51,8 +51,8 @@ use crate::{
     config::Route,
     go::text::{format_api_time, parse_time},
     history::{
-        account::MergedHistory,
         decision_log::{Cursor, HistoryPermit, Query, Reader},
+        merged::MergedHistory,
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -126,7 +126,7 @@ pub async fn page(
 
     let is_held = cx.held().iter().any(|entry| entry.fingerprint() == fingerprint);
     if let Some(alert) = &alert {
-        fates::add_present(&mut history, alert, alert.resolved_at(time.now) && !is_held);
+        outcomes::add_present(&mut history, alert, alert.resolved_at(time.now) && !is_held);
     }
     name_missing_nodes(cx, &mut history);
 

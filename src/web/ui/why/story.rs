@@ -6,15 +6,15 @@ use chrono::TimeDelta;
 
 use super::{
     decision_text::{self, Line, muted_by, silence},
-    fates::FiringOutcome,
+    outcomes::FiringOutcome,
 };
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
     config::Config,
     history::{
-        account::{AlertTimeline, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
         decision_log::{RECENT, Status, Why},
+        merged::{AlertTimeline, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
     },
     state::silence::Act,
     web::ui::{

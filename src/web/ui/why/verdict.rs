@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{
     decision_text,
     explanation::{Explanation, Got, addressee},
-    fates::Addressee,
+    outcomes::Addressee,
     story,
 };
 use crate::{

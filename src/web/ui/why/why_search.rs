@@ -18,8 +18,8 @@ use crate::{
     base::clock::Time,
     config::Config,
     history::{
-        account::MergedHistory,
         decision_log::{Muted, Outcome, Status},
+        merged::MergedHistory,
     },
     state::alert_store::Alerts,
     web::{

@@ -21,7 +21,7 @@ use crate::{
     config::{Config, Route},
     pipeline::{
         dispatch::Dispatcher,
-        notify::due::{self, AlertSnapshot, DedupStatus},
+        notify::dedup::{self, AlertSnapshot, DedupStatus},
     },
     state::{
         nflog::AlertHash,
@@ -172,8 +172,8 @@ impl<'a> Forecast<'a> {
         let from = if from > self.cx.request.time.now { from } else { group.info.next_flush };
         let notifications = self.dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
             let entry = log.entry.as_deref();
-            let dedup = due::Dedup::new(entry, None, snapshot.now);
-            let is_open = entry.is_some_and(due::says_firing);
+            let dedup = dedup::Dedup::new(entry, None, snapshot.now);
+            let is_open = entry.is_some_and(dedup::says_firing);
             let is_due = |alert: &&Arc<Entry>| {
                 let alert_snapshot = AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
                 log.send_resolved
@@ -205,7 +205,7 @@ impl<'a> Forecast<'a> {
                 unconfirmed_until: alert.unconfirmed_until,
             });
 
-            let repeat_at = entry.map(|entry| due::repeat_at(entry, route.group_interval, route.repeat_interval));
+            let repeat_at = entry.map(|entry| dedup::repeat_at(entry, route.group_interval, route.repeat_interval));
             let flushes = Flushes {
                 next: group.info.next_flush,
                 group_interval: delta(route.group_interval),

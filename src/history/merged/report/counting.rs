@@ -17,8 +17,8 @@ use crate::{
     alert::{Fingerprint, FingerprintMap},
     base::clock::Time,
     history::{
-        account::{FLAPPING_FROM, Failure, MergedHistory, NeverDelivered, Notified},
         decision_log::{Slot, Why},
+        merged::{FLAPPING_FROM, Failure, MergedHistory, NeverDelivered, Notified},
     },
     state::silence::Silence,
 };

@@ -16,8 +16,8 @@ use crate::{
     base::clock::{Time, delta},
     config::{Config, Route},
     history::{
-        account::{AlertTimeline, Firing, Gap, MergedHistory, Notified},
         decision_log::Slot,
+        merged::{AlertTimeline, Firing, Gap, MergedHistory, Notified},
     },
     web::ui::{
         context::Context,

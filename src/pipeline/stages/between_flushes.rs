@@ -17,7 +17,7 @@ use crate::{
             target::Target,
         },
         notify::{
-            due::{AlertSnapshot, Dedup, DedupStatus, Muting, NotifiedAs},
+            dedup::{AlertSnapshot, Dedup, DedupStatus, Muting, NotifiedAs},
             mute::Suppression,
         },
     },

@@ -17,7 +17,7 @@ use crate::{
     pipeline::{
         grouping::{group::Group, groups::Groups},
         notify::{
-            due::{AlertSnapshot, Dedup, NotifiedAs},
+            dedup::{AlertSnapshot, Dedup, NotifiedAs},
             mute::{Mute, MuteStages},
         },
         routing::{

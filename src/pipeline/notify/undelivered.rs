@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::fact::{AlertSnapshot, Muting};
+use super::snapshot::{AlertSnapshot, Muting};
 use crate::state::nflog::{AlertHash, LogEntry};
 
 /// The undelivered firings of one group at one integration, each with the deadline of its retries.

@@ -13,7 +13,7 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{Reason, owed::UndeliveredFirings};
+use super::{Reason, undelivered::UndeliveredFirings};
 use crate::{
     alert::Phase,
     base::{
@@ -23,7 +23,7 @@ use crate::{
     state::nflog::{AlertHash, History, LastStatus, LogEntry},
 };
 
-pub use super::fact::{AlertSnapshot, Muting, NotifiedAs};
+pub use super::snapshot::{AlertSnapshot, Muting, NotifiedAs};
 
 /// The settings of the route and the integration that the dedup stage depends on.
 #[derive(Clone, Copy, Debug)]

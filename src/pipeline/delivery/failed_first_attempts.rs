@@ -16,7 +16,7 @@ use crate::{
         grouping::group::GroupState,
         notify::{
             decide::{Wait, WaitReason},
-            due::{Dedup, DedupStatus},
+            dedup::{Dedup, DedupStatus},
         },
         routing::watches::Watched,
     },

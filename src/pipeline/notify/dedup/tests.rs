@@ -1,4 +1,4 @@
-use super::{super::owed::FailureKind, *};
+use super::{super::undelivered::FailureKind, *};
 use crate::state::nflog::{Delivered, Fired, LatestEnd, ListedBatch, NodeHash};
 
 const WAIT: Duration = Duration::from_secs(30);
