@@ -10,8 +10,8 @@ use super::{
     csrf::is_own_page,
 };
 
-/// The query parameters that are dropped on return: those that confirmed an earlier change (see `done`), and the filter
-/// term that was being edited.
+/// The query parameters that are removed from the URL of the page to which the user returns after a change. They would
+/// show the confirmation of an earlier change again, or reopen a filter term for editing.
 const DROPPED: [&str; 5] = ["done", "id", "count", "was", "edit"];
 
 /// The page to return to, as a path and a query.
@@ -22,8 +22,8 @@ pub struct Back {
 }
 
 impl Back {
-    /// Returns the page named by `field`, the value of the parameter `back`, or else by the `Referer`. If `field` is
-    /// present, even empty, the `Referer` is ignored. Returns `None` for any page that is not returned to.
+    /// Determines the page to return to after a change. `field` is the value of the parameter `back`; only if it is
+    /// absent is the `Referer` used. Returns `None` for another site, or for a page that users are not sent back to.
     pub fn of(field: Option<&str>, headers: &HeaderMap, external_origin: &str) -> Option<Self> {
         if let Some(field) = field {
             return Self::parse(field);

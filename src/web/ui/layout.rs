@@ -42,7 +42,8 @@ pub struct Layout {
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
-    /// The value of [`super::request::PageRequest::hosts`], which `proxied.js` reads.
+    /// The hosts from which the server accepts forms over plain HTTP as same-origin, separated by spaces. `proxied.js`
+    /// reads them.
     pub hosts: String,
     /// Whether the page includes `add_slash.js`, which adds a missing trailing slash to the URL. A proxy that strips
     /// the prefix `/am` also serves the start page at `/am`, where relative links would miss the prefix. Only the

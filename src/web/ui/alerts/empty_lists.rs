@@ -33,7 +33,7 @@ use crate::{
 
 /// The maximum number of label values that are compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
-/// The maximum number of expired heartbeats that are listed.
+/// The maximum number of expired heartbeats (alerts that should always fire) that the warning about them lists.
 const HEARTBEATS_MAX: usize = 3;
 
 #[derive(Template)]
@@ -64,7 +64,7 @@ struct CatchingUp<'a> {
 struct NoMatch<'a> {
     items: Vec<Unmatched>,
     receiver: Option<&'a str>,
-    /// The chosen states in words, and the URL of the list in all states.
+    /// The alert states that the filter selects, in words, and the URL of the same list without that restriction.
     states: Option<(String, String)>,
     ends_with_question: bool,
     total: String,
@@ -74,13 +74,14 @@ struct NoMatch<'a> {
 /// One term of a filter that matches no alert, with ways to change it.
 struct Unmatched {
     shown: Html,
-    /// The URL of the list without this term, and the number of alerts in that list.
+    /// The URL of the list of alerts with this term removed from the filter, and the number of alerts in that list.
     without: Option<(String, String)>,
-    /// A link to a label with a similar value, and the number of alerts that have it.
+    /// A correction for a probable typo in the filter term: a link that filters by a similar label value, and the
+    /// number of alerts with that value.
     meant: Option<(Html, String)>,
 }
 
-/// A note for each label of the custom grouping that none of the alerts has.
+/// Returns a note for each label that the user has chosen to group by but that none of `alerts` has, up to three.
 pub fn unknown_labels(query: &ListQuery, alerts: &[Member<'_>]) -> Vec<Html> {
     if query.view != View::Custom || alerts.is_empty() {
         return Vec::new();
@@ -103,7 +104,8 @@ pub fn mistakes(query: &ListQuery) -> Vec<Html> {
     query.filter.bad().map(note).collect()
 }
 
-/// Returns a warning if this node has not settled yet. It sends nothing until it has exchanged state with its peers.
+/// Returns a warning if this node's gossip has not settled yet. The node sends no notifications until it has exchanged
+/// state with its peers.
 pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
     if cluster.settled {
         return None;
@@ -113,7 +115,7 @@ pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) 
     Some(Html::render(&CatchingUp { name, deadline: settles_by(cluster, time, started_at) }))
 }
 
-/// The headline of a wall screen, or of a list without a filter, whose alerts are all suppressed.
+/// Returns the headline for a wall screen or an unfiltered list in which every alert is silenced, inhibited or muted.
 pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Html {
     let time = &writer.request.time;
     let serious = members.iter().map(|member| &member.alert.severity).collect::<SeverityCounts>().serious();
@@ -131,7 +133,8 @@ pub fn all_suppressed(writer: &RowWriter<'_>, layout: &Layout, members: &[Member
     verdict(" q", Icon("silenced", "suppressed"), title, &freshness_note(writer, layout, writer.snapshot.last_update))
 }
 
-/// The headline of a list without alerts, or of a wall screen that has only heartbeats.
+/// Returns the headline "Nothing is firing". It is for an empty list, or for a wall screen whose only alerts are
+/// heartbeats, which always fire.
 pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Option<Time>) -> Html {
     let except = if writer.snapshot.alerts.is_empty() { "" } else { ", except heartbeats" };
     let title = format!("Nothing is firing{}{except}.", scope(&writer.cx, layout, writer.query));
@@ -143,7 +146,7 @@ pub fn all_clear(writer: &RowWriter<'_>, layout: &Layout, last_received_at: Opti
     verdict("", Icon("ok", "good"), title, &body)
 }
 
-/// Whether the list has no filter, and no alerts but heartbeats fire.
+/// Whether the list is unfiltered and all is well: nothing fires except heartbeats, which are meant to fire always.
 pub fn is_quiet(query: &ListQuery, members: &[Member<'_>]) -> bool {
     query.filter.is_empty() && members.iter().all(|member| !member.is_firing() || member.is_heartbeat())
 }
@@ -164,8 +167,8 @@ pub fn filtered_wall(writer: &RowWriter<'_>, layout: &Layout, last_received_at: 
     verdict(" q", Icon("info", "suppressed"), title, &body)
 }
 
-/// Returns the warning that heartbeats have expired, if any have. Only a wall screen shows it, and an unfiltered list
-/// on which no alerts but heartbeats fire.
+/// Returns a warning if a heartbeat, an alert that should always fire, has expired. The warning is shown only on a wall
+/// screen, or on an unfiltered list in which nothing but heartbeats fires.
 pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Member<'_>]) -> Option<Html> {
     let RowWriter { query, request, .. } = *writer;
     if !query.is_wall && !is_quiet(query, members) {

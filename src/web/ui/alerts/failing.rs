@@ -17,12 +17,13 @@ const NAMED_MAX: usize = 4;
 struct Headline<'a> {
     root: &'a str,
     title: String,
-    /// The named receivers, each with its URL on the Status page, its count of alerts, and its error.
+    /// The failing receivers that the headline lists, each with its URL on the Status page, the number of affected
+    /// alerts as text, and its error.
     named: Vec<(&'a FailingReceiver, String, String, String)>,
     more: usize,
 }
 
-/// The first line of the Alerts page; empty if all receivers work.
+/// Renders the warning about the `failing` receivers at the top of the Alerts page. Empty if all receivers work.
 pub fn headline(request: &PageRequest, failing: &[FailingReceiver]) -> Html {
     let Some(first) = failing.first() else { return Html::default() };
     let receivers = count(failing.len(), "receiver", "receivers");

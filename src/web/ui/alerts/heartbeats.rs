@@ -15,7 +15,8 @@ use crate::{
     },
 };
 
-/// On the wall screen, takes the active heartbeats out of `members`, and returns their names.
+/// If `query` asks for the wall screen, removes the active heartbeats (alerts that always fire) from `members`, and
+/// returns their alert names. Other views keep their heartbeats.
 pub fn take<'s>(query: &ListQuery, members: &mut Vec<Member<'s>>) -> BTreeSet<&'s str> {
     if !query.is_wall {
         return BTreeSet::new();

@@ -48,7 +48,7 @@ const FACETS_ALERTS_MAX: usize = 2_000;
 #[template(path = "live.html")]
 struct LiveFragment {
     overview: Overview,
-    /// Whether the counts by label were not computed, so that the page keeps those that it has.
+    /// Whether this update omits the alert counts per label value, so that the browser keeps the counts that it shows.
     keeps_facets: bool,
     layout: Layout,
     list: LiveList,
@@ -68,12 +68,13 @@ struct LiveGroup {
     id: String,
     /// Whether the group is on the requested page. False if it still exists but has moved to another page.
     is_listed: bool,
-    /// The group's current head. `None` if the browser shows neither the group nor any of the alerts that the head
-    /// would describe.
+    /// The new content of the group's header line. `None` if the browser does not show the group, or shows none of the
+    /// alerts that the header would summarize.
     head: Option<LiveHead>,
-    /// Whether the head describes only `alerts`, rather than all alerts of the group.
+    /// Whether the group's header line summarizes only the alerts that have a row in the browser, rather than all
+    /// alerts of the group.
     is_of_rows: bool,
-    /// The group's alerts that the browser shows, under this group or under another.
+    /// Updates for those alerts of the group that already have a row in the browser, even if under another group.
     alerts: Vec<LiveAlert>,
     /// The number of all alerts in the group.
     size: usize,
@@ -83,7 +84,7 @@ struct LiveHead {
     line: Line,
     is_firing: bool,
     since: Moment,
-    /// The text of the link that counts the group's alerts without a row.
+    /// The text of the link below a group that says how many of its alerts have no row on the page.
     beyond: String,
     actions: Html,
     why: String,
@@ -104,7 +105,7 @@ struct LiveAlert {
 /// The groups and alerts that the browser shows.
 struct Shown {
     groups: HashSet<Fingerprint>,
-    /// The groups for which the browser has listed every row in `alerts`.
+    /// The ids of the groups for which the browser has reported all the alert rows that it shows.
     with_rows: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
 }
@@ -152,7 +153,8 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
-/// Builds the update for the groups of the page, and for shown groups that have moved to another page.
+/// Builds the live update of a grouped list. It covers the groups of the requested page, and groups that the browser
+/// still shows although they now belong on another page.
 fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> LiveList {
     let all = grouping::groups(writer.query, writer.snapshot, matching);
     let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
@@ -205,7 +207,8 @@ fn group(
     }
 }
 
-/// Builds the update for the table rows of the page, and for shown rows that have moved to another page.
+/// Builds the live update of the table view. It covers the alerts of the requested page, and alerts that the browser
+/// still shows although they now belong on another page.
 fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> LiveList {
     let page = grouping::table(writer.query, matching);
     let listed = &page.items;

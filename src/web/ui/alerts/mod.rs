@@ -39,8 +39,8 @@ use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatche
 
 /// The maximum number of alerts for which all groups start open.
 const SHORT_LIST_MAX: usize = 50;
-/// The maximum number of rows that start open in a longer list, so that the first screen shows many groups. Only groups
-/// in which all alerts are critical are opened.
+/// In a long list of alerts, only groups of critical alerts start expanded. This limits their total number of rows, so
+/// that the first screen still shows many groups.
 const CRITICAL_ROWS_MAX: usize = 10;
 /// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
 const TABLE_LABELS_WIDTH: usize = 31;
@@ -61,12 +61,12 @@ struct AlertsPage<'a> {
     external_url: Option<&'a str>,
     live: String,
     is_wall: bool,
-    /// Whether the list is short and only heartbeats fire. The script then keeps the notes current, because a heartbeat
-    /// may expire.
+    /// Whether the list is short and its only firing alerts are heartbeats, which always fire. The page's script then
+    /// keeps refreshing the notes above the list, because a heartbeat may expire.
     has_only_heartbeats: bool,
     /// The filter as text, for the wall screen, which has no filter bar.
     wall_filter: String,
-    /// The names of the active heartbeats, for the wall screen.
+    /// The names of the firing heartbeats (alerts that fire while all is well), which the wall screen lists separately.
     heartbeats: Html,
     wall_toggle: String,
 }
@@ -75,7 +75,7 @@ struct AlertsPage<'a> {
 struct Bar {
     field: FilterField,
     receivers: Receivers,
-    /// Hidden fields of the form.
+    /// The list's current query parameters as hidden form fields, so that submitting the filter bar preserves them.
     kept: Vec<(&'static str, String)>,
     /// The links to the views, each as name, URL and whether it is the current view.
     views: Vec<(&'static str, String, bool)>,
@@ -83,7 +83,7 @@ struct Bar {
     /// Why the filter cannot be turned into a silence, if it cannot.
     no_silence: Option<&'static str>,
     suggest: String,
-    /// The comma-separated label names of the custom grouping. `None` in other views.
+    /// The comma-separated names of the labels by which the user has chosen to group. `None` in all other views.
     custom: Option<String>,
 }
 
@@ -254,7 +254,7 @@ fn lost_in_silence(filter: &Filter) -> Option<&'static str> {
     }
 }
 
-/// For each group of the main section, whether it starts open.
+/// Returns for each group in `page.main` whether it is expanded when the page loads.
 fn open_groups(query: &ListQuery, page: &GroupPage<'_>) -> Vec<bool> {
     let alerts: usize = page.main.items.iter().map(|group| group.members.len()).sum();
     let is_short = (alerts <= SHORT_LIST_MAX && page.main.next.is_none()) || page.main.total == 1;

@@ -25,29 +25,32 @@ use crate::{
 const FACETS_FROM: usize = 10;
 const FACETS_MAX: usize = 5;
 const FACET_VALUES_MAX: usize = 6;
-/// The maximum total number of characters of one label's values, which is two lines on a phone. Two values are always
-/// shown.
+/// The maximum total number of characters of the values that the overview lists for one label. That is two lines on a
+/// phone. At least two values are shown even if they are longer.
 const FACET_WIDTH: usize = 64;
-/// The number of alerts that are sampled to choose the labels. The counts themselves are exact.
+/// The number of alerts that are sampled to choose the labels by which the overview counts alerts. The counts
+/// themselves are exact.
 const SAMPLE: usize = 500;
-/// Labels that people filter by, best first.
+/// The labels by which the overview prefers to count alerts, best first, because people often filter by them.
 const PREFERRED: [&str; 7] = ["team", "cluster", "env", "environment", "namespace", "service", "alertname"];
-/// The maximum number of critical alerts, and of high ones, that the script compares to find new ones.
+/// The maximum number of alerts of each of the severities critical and high that are passed to the page's script. It
+/// compares them between updates to detect new alerts.
 const NEWEST_MAX: usize = 50;
 
 /// The headlines and counts above the list, for `sum.html`, `facets.html` and `critical.html`.
 pub struct Overview {
     pub failing: Html,
     pub title: String,
-    /// Words that qualify a count of zero, such as ` on this node`. Empty if the count needs no qualification.
+    /// Words such as ` on this node` that follow a count of zero alerts, to say that alerts may exist elsewhere. Empty
+    /// if no such caveat is needed.
     pub scope: &'static str,
     pub severities: Vec<CountLink>,
-    /// A text that counts the alerts whose severities are too many to name.
+    /// Only a limited number of severities get their own count. This text counts the alerts of all remaining ones.
     pub other_severities: Option<String>,
     /// The count of acknowledged alerts, which are included in those that fire.
     pub acknowledged: Option<CountLink>,
     pub suppressed: Vec<CountLink>,
-    /// The count of heartbeats. They have rows, but do not count as firing.
+    /// The number of heartbeats (alerts that always fire) as text. They are listed, but not counted as firing.
     pub heartbeats: Option<String>,
     pub facets: Vec<Facet>,
     /// The newest critical alerts and the newest high ones. The lists are separate so that a storm of high alerts hides
@@ -73,7 +76,7 @@ pub struct Facet {
 /// The newest active alerts of one severity level.
 pub struct Newest {
     pub alerts: Vec<SeriousAlert>,
-    /// If alerts were left out, the start of the newest of them, in milliseconds since 1970.
+    /// If the list of newest alerts was truncated, the start of the newest omitted alert, in milliseconds since 1970.
     pub cutoff: Option<i64>,
 }
 

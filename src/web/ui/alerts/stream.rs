@@ -33,17 +33,17 @@ const LISTENERS_MAX: usize = 256;
 /// The time between two checks for changes. With many alerts, [`CHECK_INTERVAL_LARGE`] applies instead.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_LARGE: Duration = Duration::from_secs(5);
-/// How often the dispatcher's change counter is read. A new or resolved alert changes it, which triggers an early
-/// check.
+/// How often the dispatcher's change counter is read. A new or resolved alert changes the counter, and open pages are
+/// then told before the next regular check for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The minimum time between two early checks. The actual gap grows with the number of alerts, which bounds the CPU time
-/// of checks.
+/// The minimum wait before a changed alert may trigger a check for page updates ahead of the regular interval. The
+/// actual wait grows with the number of alerts, which bounds the CPU time of these checks.
 const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
 const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
 /// The maximum number of alerts for which a changed annotation causes an event. Among more alerts, some text changes
 /// all the time, so pages get new texts only when they poll.
 const TEXTS_WATCHED_MAX: usize = 2_000;
-/// The number of checks without a change after which a keep-alive is sent.
+/// The number of checks that find no change in the alerts, after which the event streams get a keep-alive.
 const IDLE_CHECKS_MAX: u32 = 5;
 
 /// The first event of a stream. It sets the reconnection delay in milliseconds, and makes the page fetch what it has
@@ -118,7 +118,8 @@ impl Listeners {
         Some(receiver)
     }
 
-    /// Sends `event`, if any, to all open streams. Returns false if none is left, and the watcher must then stop.
+    /// Drops the closed streams, and sends `event`, if given, to the others. Returns false if no stream is left, which
+    /// tells the task that watches for changes to stop.
     fn broadcast(&self, event: Option<&'static [u8]>) -> bool {
         let mut streams = self.streams();
         streams.all.retain(|stream| !stream.is_closed());
@@ -180,7 +181,8 @@ async fn watch(listeners: Listeners) {
     }
 }
 
-/// Waits for the next check. Returns true if alerts have changed, which ends the wait as soon as `gap` has passed.
+/// Sleeps until it is time to check for page updates again: for the regular interval, or for as little as `gap` if the
+/// dispatcher's change counter no longer equals `change_count`. Returns whether the counter differs.
 async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: Duration) -> bool {
     let interval = if listeners.cache.is_large() { CHECK_INTERVAL_LARGE } else { CHECK_INTERVAL };
     let mut waited = Duration::ZERO;

@@ -164,7 +164,8 @@ fn offered(snapshot: &Snapshot, query: &ListQuery, typed: &Typed<'_>) -> Vec<(St
 /// A label's name and value, and the number of alerts that have it.
 type Counts<'s> = ((&'s str, &'s str), usize);
 
-/// Counts labels. Input usually matches a few very common values, for which linear search is faster than hashing.
+/// Counts how often each label (name and value) occurs. Typed text usually matches a few very common labels, so the
+/// first few labels are kept in a list, which is faster to search than a hash map.
 #[derive(Default)]
 struct Tally<'s> {
     few: Vec<Counts<'s>>,
@@ -223,7 +224,7 @@ fn value_of<'s>(
     value_in(labels.values_text(), labels.len(), position)
 }
 
-/// Caches a function of a label set's names, which many alerts share.
+/// Caches the result of a function that depends only on an alert's label names. Many alerts have the same names.
 struct PerNameSet<'s, T, F> {
     find: F,
     recent: Vec<(&'s Labels, T)>,
@@ -250,7 +251,8 @@ impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
     }
 }
 
-/// Returns the most frequent labels that match `typed`, counted in every `step`th alert that the filter matches.
+/// Returns the most frequent labels that match `typed`, the text that the user is typing. Only every `step`th alert is
+/// examined, and it counts only if it matches the filter of `query`.
 fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, step: usize) -> Vec<Counts<'s>> {
     let alerts = snapshot.alerts.iter().step_by(step);
     let mut pairs = Tally::default();

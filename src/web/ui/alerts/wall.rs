@@ -35,7 +35,7 @@ type Rank = u16;
 #[derive(Default)]
 pub struct Wall {
     pub tiles: Vec<Tile>,
-    /// The number of lines with active critical alerts. These lines are always shown.
+    /// The number of text lines in all tiles that stand for active critical alerts. These lines are always shown.
     pub urgent: usize,
     /// The number of all firing alerts, including those whose tile is not rendered.
     pub total: usize,
@@ -57,7 +57,8 @@ pub struct Tile {
     pub total: usize,
     /// The tile's position on the screen.
     position: usize,
-    /// The rank of the most severe alert that neither a line nor the title names, if there is one.
+    /// The severity rank of the most severe alert whose name the tile omits for lack of space. `None` if it omits no
+    /// name.
     unnamed: Option<Rank>,
 }
 
@@ -84,12 +85,12 @@ pub struct Line {
     pub count: usize,
     pub remark: String,
     pub rank: Rank,
-    /// The line's position in the order in which all lines of the wall get space.
+    /// The line's priority for screen space among the lines of all tiles. Lines with lower numbers are shown first.
     pub turn: usize,
     /// Whether the line is visible before the script adjusts the wall, or without JavaScript.
     pub is_shown: bool,
-    /// Whether the line only adds detail to an alert name that the tile's title already shows and counts. Such lines
-    /// get space last, so that a storm of one name hides no other name.
+    /// Whether the tile's title already shows this line's alert name, so that the line only adds detail. Such lines are
+    /// the first to be hidden, so that many alerts of one name do not push other names off the screen.
     is_detail: bool,
     is_urgent: bool,
 }
@@ -149,8 +150,8 @@ fn rank(member: &Member<'_>) -> Rank {
     Rank::from_be_bytes([u8::from(!member.is_active()), member.alert.severity.rank()])
 }
 
-/// Returns the indices of `parts` in the order in which their tiles get space. Among tiles of equal rank, each alert
-/// name comes once before any comes twice.
+/// Orders the tiles by their priority for screen space, and returns their indices. Each of `parts` holds the alerts of
+/// one tile. The most severe come first; among equals, a tile with a new alert name precedes one that repeats a name.
 fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     let mut tiles_by_name: HashMap<&str, usize> = HashMap::new();
     let mut keys = Vec::new();
@@ -166,8 +167,9 @@ fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     keys.into_iter().map(|(.., position)| position).collect()
 }
 
-/// Sets `turn` and `is_shown` of every line, and returns the number of urgent lines. `tiles` must be ordered by
-/// [`by_need`]. `lines_per_tile` limits the visible lines that are not urgent.
+/// Numbers the lines of all `tiles` by their priority for screen space, and marks those that are visible at first.
+/// Returns the number of lines with active critical alerts; `lines_per_tile` limits only the other lines. `tiles` must
+/// be ordered by [`by_need`].
 fn give_turns(tiles: &mut [Tile], lines_per_tile: usize) -> usize {
     let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
     for (tile_index, tile) in tiles.iter_mut().enumerate() {
@@ -271,13 +273,13 @@ fn values<'l>(grouping: &[String], labels: &'l Labels) -> impl Iterator<Item = &
     grouping.iter().filter_map(|name| labels.get(name))
 }
 
-/// Returns the name under which the alert is shown: its `alertname`, or that of the expected alert that it reports as
-/// missing.
+/// Returns the name under which the wall screen shows an alert. That is its `alertname`, except that an
+/// `ExpectedAlertMissing` alert takes the name of the alert that has stopped arriving.
 fn subject<'s>(member: &Member<'s>) -> &'s str {
     missing(member).unwrap_or(member.alert.name())
 }
 
-/// Returns the name of the expected alert, if `member` reports that one is missing.
+/// If `member` is an `ExpectedAlertMissing` alert, returns the name of the alert that has stopped arriving.
 fn missing<'s>(member: &Member<'s>) -> Option<&'s str> {
     if member.alert.name() == MISSING_ALERT { member.alert.labels().get(EXPECTED_LABEL) } else { None }
 }

@@ -97,8 +97,8 @@ fn confirmation_url_with(
     }
 }
 
-/// Returns the silences that the URL names. For a large batch, the URL has only the first id, the last id and the
-/// count, so the batch is found by author and time.
+/// Returns the changed silences that the URL of a confirmation page identifies. For a large batch, the URL has only the
+/// first id, the last id and the count, so the batch is found by author and time.
 fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
     let ids = request.query.all("id").chain(former::ids(request)).take(SILENCES_MAX);
     let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();
@@ -216,8 +216,8 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
     html!("{}{}{}", subject(cx, &silenced), text, repeats)
 }
 
-/// Returns a sentence on whether the acknowledgement `silence` covers later alerts. If it does not, the sentence may
-/// link to a wider one.
+/// Returns a sentence that says whether the acknowledgement `silence` also covers similar alerts that fire later. If it
+/// does not, the sentence may link to a form that acknowledges those too.
 fn later_ones(cx: &Context<'_>, silence: &Silence, alerts: &[&ShownAlert]) -> Html {
     if silence.matcher_sets.iter().flatten().all(|matcher| matcher.name() != silence::LABEL_NAMES) {
         return html!("Later ones like them are covered too.");

@@ -19,22 +19,25 @@ use crate::web::ui::{
     snapshot::ShownAlert,
 };
 
-/// The maximum number of distinct values for which a label gets a matcher line. `alertname` always gets one.
+/// If a label has more distinct values than this among a group's alerts, the silence editor proposes no matcher for it.
+/// `alertname` always gets a matcher.
 const VALUES_MAX: usize = 32;
 
 pub struct GroupScopes<'s> {
-    /// The group's alerts that the list showed, limited to those that the user may silence if there are any.
+    /// The alerts of the group that the list showed. If the user may silence only some of them, the others are left
+    /// out.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The matcher lines of the chosen scope, or `None` if the scope is exactly `alerts`. They are blank until the user
-    /// has chosen a scope.
+    /// The editor's matchers for the extent of the silence that the user has chosen. `None` for the choice "Only these
+    /// alerts", and blank until the user has chosen.
     pub lines: Option<Lines>,
     pub scopes: Vec<Scope>,
     pub lead: Html,
 }
 
 impl<'s> GroupScopes<'s> {
-    /// Builds the scopes for the group that the URL names. The URL has the list's query, `from=g-ID`, and optionally
-    /// the ids of the shown rows in `only`. Returns `None` if there is no such group.
+    /// Builds the choices of how widely to silence the group of alerts that the URL names. The URL has the list's
+    /// query, `from=g-ID`, and optionally the ids of the shown alerts in `only`. Returns `None` if there is no such
+    /// group.
     pub fn of(cx: &Context<'s>) -> Option<Self> {
         let request = cx.request;
         let from = request.query.text("from")?;
@@ -98,8 +101,8 @@ impl<'s> GroupScopes<'s> {
     }
 }
 
-/// Returns the list's group `id`, limited to the members in `only`. If the user may silence some of those members, the
-/// others are left out too.
+/// Returns the group `id` of the list of alerts. If `only` is given, just the alerts whose ids it lists are kept. If
+/// the user may silence some of those alerts, the remaining ones are left out too.
 fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&str>) -> Option<ListGroup<'s>> {
     let groups = grouping::groups(query, cx.snapshot, &grouping::matching(&query.filter, cx.snapshot));
     let mut group = groups.into_iter().find(|group| group.id.0 == id)?;
@@ -117,8 +120,8 @@ fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&s
     Some(group)
 }
 
-/// Returns the matcher lines for similar alerts, and those for the whole group. Both keep the matchers of the list's
-/// filter.
+/// Returns two sets of matchers for the silence editor: one for alerts similar to `alerts`, and one for everything with
+/// the labels of `group`. Both keep the matchers of the list's filter.
 fn wider_lines(query: &ListQuery, group: &ListGroup<'_>, alerts: &[&ShownAlert]) -> (Lines, Lines) {
     let mut whole = Lines(group.labels.iter().map(|(name, value)| alternatives(true, name, &[value])).collect());
     let filter = query.filter.matchers().filter(|matcher| group.labels.get(matcher.name()).is_none());

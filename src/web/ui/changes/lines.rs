@@ -43,8 +43,8 @@ impl Line {
         MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
     }
 
-    /// Whether the line's inputs use the escapes `\n`, `\r` and `\0`, and are read back without trimming. That is
-    /// needed for text that an HTML input cannot hold.
+    /// Whether the matcher's name or value has text that an HTML input cannot hold. Its inputs then use the escapes
+    /// `\n`, `\r` and `\0`, and are read back without trimming.
     pub fn is_escaped(&self) -> bool {
         self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
     }
@@ -62,7 +62,8 @@ impl Line {
         limits_label_names(&self.name, self.op, &self.value)
     }
 
-    /// Whether the line is "no further labels", or requires a label to be absent.
+    /// Whether this matcher excludes alerts for having an extra label. That is true of `name=""`, and of the special
+    /// matcher that lists all permitted label names.
     fn keeps_labels_out(&self) -> bool {
         self.limits_label_names() || (self.op == MatchOp::Equal && self.value.is_empty())
     }
@@ -71,7 +72,8 @@ impl Line {
         self.op.as_str()
     }
 
-    /// Renders the line as a label. A long list of alternatives is shortened to its first two.
+    /// Renders this matcher in the style of a label, with a long list of alternatives shortened to its first two. `all`
+    /// are the form's matchers, whose label names the special matcher "no further labels" need not repeat.
     pub fn shown(&self, all: &Lines) -> Html {
         if self.limits_label_names() {
             return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
@@ -91,7 +93,8 @@ impl Line {
         Html::of(Label { name: &self.name, op: self.op.as_str(), value: &value })
     }
 
-    /// Compiles the line into a matcher, charging its regex to `budget`. The error is a message for the user.
+    /// Compiles this line of the editor into a matcher. `budget` limits the total size of the form's regexes. The error
+    /// is a message for the user.
     pub fn compile(&self, mode: ParseMode, budget: &mut PatternBudget) -> Result<Matcher, Html> {
         if !valid_label_name(mode, &self.name) {
             return Err(if self.name.is_empty() {
@@ -132,8 +135,8 @@ impl Lines {
         Lines(lines.collect()).widened()
     }
 
-    /// Unticks the lines that exclude further labels if `alertname` is unticked, because alerts of other names have
-    /// other labels. The script does the same in the browser.
+    /// If the user has unticked the `alertname` matcher, also unticks the matchers that forbid extra labels, because
+    /// alerts of other names have other labels. The page's script does the same in the browser.
     fn widened(mut self) -> Self {
         let is_name = |line: &Line| line.name == "alertname";
         let has_dropped_name = self.0.iter().any(is_name) && !self.chosen().any(is_name);
@@ -154,7 +157,8 @@ impl Lines {
         Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
     }
 
-    /// Whether the form is still as [`Self::blank`] made it.
+    /// Whether the editor still has only the empty `alertname` matcher of a new form, so that the user has entered
+    /// nothing.
     pub fn is_blank(&self) -> bool {
         self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
     }
@@ -178,7 +182,8 @@ impl Lines {
         self.chosen().filter_map(|line| line.error.clone())
     }
 
-    /// The default lines for the editor's URL, and a sentence that says where they come from.
+    /// Returns the editor's initial matchers, taken from the filter in its URL, and a sentence that tells the user
+    /// where they come from.
     pub fn from_query(cx: &Context<'_>) -> (Self, Html) {
         let query = &cx.request.query;
         // The selected alert or group is gone. Do not fall back to the URL's filter, which is the list's and matches
@@ -219,7 +224,7 @@ fn unescaped(field: &str) -> String {
     out
 }
 
-/// A line that matches any of `values`.
+/// Builds an editor line whose matcher accepts any of `values` for the label `name`. `on` says whether it is ticked.
 pub fn alternatives(on: bool, name: &str, values: &[&str]) -> Line {
     match *values {
         [one] => Line::new(on, MatchOp::Equal, name, one),

@@ -18,9 +18,9 @@ use crate::{
 
 /// The maximum number of selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
-/// The labels that say on which pod or node an alert fires. A wider scope drops them.
+/// The labels that say on which pod or node an alert fires. Their matchers are dropped when the user widens a silence.
 pub const LOCATION_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
-/// Labels that stay ticked for "everything named …".
+/// The labels whose matchers are kept when the user widens a silence to all alerts with the same name.
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];
 
 /// A choice of how many alerts a silence covers, shown as a button in the editor.
@@ -29,8 +29,8 @@ pub struct Scope {
     pub text: String,
     /// The URL of the editor with this scope chosen.
     pub href: String,
-    /// The indices of the lines that this scope ticks, separated by spaces, for the script. `None` if the scope needs
-    /// another form to be loaded.
+    /// The indices of the editor's matchers that this choice ticks, separated by spaces, so that the page's script can
+    /// apply it in place. `None` if the choice needs another form to be loaded.
     pub ticks: Option<String>,
     pub is_chosen: bool,
 }
@@ -47,8 +47,8 @@ fn values_by_name<'a>(alerts: &[&'a ShownAlert]) -> BTreeMap<&'a str, BTreeSet<&
     names.into_iter().map(|name| (name, alerts.iter().map(|alert| value(alert, name)).collect())).collect()
 }
 
-/// Returns lines that match exactly the `selected` alerts, which must be distinct. Returns `None` if the lines would
-/// also match a combination of values that was not selected. Each alert then needs a silence of its own.
+/// Returns the matchers of one silence that matches exactly the `selected` alerts, which must be distinct. Returns
+/// `None` if no such silence can be built, as when it would also match an unselected combination of their label values.
 pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Lines> {
     let values = values_by_name(selected);
     let combinations = values.values().try_fold(1usize, |product, values| product.checked_mul(values.len()))?;
@@ -70,8 +70,8 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     Some(Lines(present.chain(absent).chain([only_names]).collect()))
 }
 
-/// Like [`exact_lines`], plus the matchers that the user's rights require. Also returns `None` if no single access rule
-/// of the user covers all `selected` alerts.
+/// Returns the matchers of one silence for exactly the `selected` alerts, including those that the user's access rule
+/// requires. Returns `None` if [`exact_lines`] does, or if no single access rule of the user covers all these alerts.
 pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option<Lines> {
     let mut lines = exact_lines(cx.snapshot, selected)?;
     add_lacking(cx, &mut lines, selected.first()?);
@@ -81,8 +81,9 @@ pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option
     (cx.request.user.rights.allow(&matchers) && selected.iter().all(matches)).then_some(lines)
 }
 
-/// Returns lines that match `selected` and later alerts like them: those with the same names, severities and owners,
-/// and with the labels that all of `selected` share. For a single alert, the [`LOCATION_LABELS`] are dropped.
+/// Returns silence matchers for the `selected` alerts and for similar ones that fire later. They match on alert name,
+/// severity, owner labels such as `team`, and all labels that the alerts share. For a single alert, the labels that
+/// name its pod or node are dropped.
 pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     const KEPT: [&str; 7] = ["alertname", "severity", "team", "cluster", "namespace", "env", "environment"];
     let is_shared = |name: &str, values: &BTreeSet<&str>| {
@@ -99,8 +100,8 @@ pub fn later_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Lines {
     lines
 }
 
-/// Adds the matchers that the user's access rule requires, if `lines` match an alert that the rule covers. A blank form
-/// gets the user's first rule.
+/// Narrows the matchers in `lines` to what the user is allowed to silence. If they match an alert that one of the
+/// user's access rules covers, that rule's matchers are added. A blank form gets those of the user's first rule.
 pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
     if let Some(rule) = cx.request.user.rights.rules().first()
         && lines.is_blank()
@@ -139,8 +140,8 @@ fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<
     lines.filter_map(|line| line.compile(cx.mode, &mut budget).ok()).collect()
 }
 
-/// Returns the scopes for the `selected` alerts, narrowest first, and the lines of the scope that the parameter `scope`
-/// names. The lines are `None` if each alert needs a silence of its own.
+/// Returns the choices of how widely to silence the `selected` alerts, narrowest first. Also returns the matchers of
+/// the choice in the query parameter `scope`, or `None` if each alert needs a silence of its own.
 pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
     let request = cx.request;
     let values = values_by_name(selected);
@@ -199,8 +200,8 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
 }
 
-/// Returns a phrase such as `on any node or pod` for the labels of `alerts` that have no ticked line. Returns `None` if
-/// there are no such labels.
+/// Returns a phrase such as `on any node or pod`, which names the labels of `alerts` that no ticked matcher in `lines`
+/// restricts. Returns `None` if there are no such labels.
 pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
     let mut dropped = BTreeSet::new();
     for alert in alerts {
@@ -215,7 +216,8 @@ pub fn on_any(lines: &Lines, alerts: &[&ShownAlert]) -> Option<String> {
     Some(if names.is_empty() { format!("on any {last}") } else { format!("on any {} or {last}", names.join(", ")) })
 }
 
-/// Whether one silence without [`LOCATION_LABELS`] would match a combination of other values that was not selected.
+/// Whether one silence for all `selected` alerts would match a combination of label values that none of them has.
+/// Labels that name a pod or node are ignored.
 fn mixes_values(selected: &[&ShownAlert]) -> bool {
     let mut values = values_by_name(selected);
     values.retain(|name, _| !LOCATION_LABELS.contains(name));

@@ -9,8 +9,8 @@ pub fn wants_confirmation(request: &PageRequest) -> bool {
     request.form.has("ask")
 }
 
-/// Whether changing the silences `silence_ids` may affect an alert that the user does not see. A button of the list
-/// names its alerts in `rows`, since the silence may have matched more alerts after the page was rendered.
+/// Whether changing the silences `silence_ids` may affect an alert that the user does not see on the page. The query
+/// parameter `rows` lists the alerts that the clicked button was rendered for; the silences may match more by now.
 pub fn reaches_unseen(cx: &Context<'_>, silence_ids: &[&str]) -> bool {
     if wants_confirmation(cx.request) {
         return true;

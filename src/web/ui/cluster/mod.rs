@@ -34,9 +34,9 @@ use crate::{
     web::api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
 };
 
-/// The number of nodes from which they are shown as a table instead of cards.
+/// A cluster with at least this many nodes is shown as a table, and a smaller one as a card for each node.
 const TABLE_FROM: usize = 8;
-/// The maximum number of groups in the select of "Who notifies next".
+/// The maximum number of alert groups in the drop-down list of the section "Who notifies next".
 const GROUPS_MAX: usize = 200;
 /// The maximum number of nodes that one sentence of the headline names.
 const NAMED_MAX: usize = 5;
@@ -68,8 +68,8 @@ struct ClusterPage {
 #[derive(Template)]
 #[template(path = "order.html")]
 struct Order {
-    /// The node names in order, each with a badge if that node holds the claim, which means that it is sending or about
-    /// to.
+    /// The names of the nodes in the order in which they would notify. A node has a badge if it has announced that it
+    /// is sending or about to send.
     nodes: Vec<(Html, Html)>,
     state: Html,
 }
@@ -155,7 +155,8 @@ fn discovery_note(cluster: &ClusterStatus) -> Option<Html> {
     Some(html!("<b>The peer {} has no address</b>, so nodes may be missing here.", bdi(&name.host)))
 }
 
-/// Returns a sentence on what was checked, for a cluster in which this node sees no trouble.
+/// Returns the summary for a healthy cluster: whether all nodes have confirmed the same configuration, and that no
+/// delivery is failing on this node.
 fn agreement(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Html {
     let has_reported =
         |member: &MemberStatus| reports.iter().any(|report| report.node == member.name && report.config_hash.is_some());

@@ -17,7 +17,8 @@ use crate::{
     },
 };
 
-/// The maximum number of pieces of advice. A broken network affects every pair of nodes.
+/// The maximum number of troubleshooting hints for nodes that cannot reach each other. A broken network would otherwise
+/// give one for every pair of nodes.
 const ADVICE_MAX: usize = 6;
 
 /// The table of which node reaches which, for `cluster.html`.

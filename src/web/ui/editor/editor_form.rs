@@ -41,19 +41,20 @@ const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
 /// The values of the editor's form.
 pub struct Form {
     pub lines: Lines,
-    /// The selected alerts that get one silence each. If this is not empty, `lines` is unused.
+    /// The selected alerts, if each of them is to get a silence of its own. The form's matchers are then ignored.
     pub each: Vec<Fingerprint>,
     pub scopes: Vec<Scope>,
     /// The introductory sentence, which says where the defaults come from.
     pub lead: Html,
-    /// The chosen duration: a value of [`LENGTHS`], `morning`, `monday`, or `x` for the exact time in `ends`.
+    /// The value of the selected radio button for the silence's duration: a preset from [`LENGTHS`], `morning`,
+    /// `monday`, or `x` for an exact end time.
     pub length: String,
-    /// The duration that the user typed. Unless it is empty, it overrides `length`.
+    /// The silence's duration as the user typed it. Unless it is empty, it overrides the selected preset duration.
     pub typed: String,
     pub starts: String,
     pub ends: String,
     pub repeat: Repeat,
-    /// The comment, without the schedule that [`Self::repeat`] puts before it.
+    /// The comment as the user edits it. The stored comment of a repeating silence also has its schedule in front.
     pub comment: String,
     pub author: String,
     pub annotations: Vec<(String, String)>,
@@ -65,9 +66,11 @@ pub struct Form {
 pub struct Length {
     pub value: &'static str,
     pub text: String,
-    /// The duration in minutes, for the script. It is 0 if the end does not depend on the start.
+    /// The silence duration that this button selects, in minutes, for the page's script. It is 0 for a choice with a
+    /// fixed end, such as the next morning.
     pub minutes: i64,
-    /// The end if the silence starts now, for the script. It is empty for the choice "exact".
+    /// When a silence with this duration would end if it started now, for the page's script. Empty for the button that
+    /// lets the user enter an exact end.
     pub end: String,
 }
 
@@ -181,7 +184,8 @@ impl Form {
         form
     }
 
-    /// Whether the user has to choose a scope before the form is shown.
+    /// Whether the user still has to choose how widely to silence, such as only these alerts or their whole group,
+    /// before the form is shown.
     pub fn needs_scope(&self) -> bool {
         !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
     }
@@ -206,7 +210,8 @@ impl Form {
         Some(html!("<b>{} resolved</b> and will not be silenced. Check the form and send it again.", resolved))
     }
 
-    /// Builds the preview of the form, and records each line's effect or error in the line.
+    /// Builds the preview of what the form would silence. Also notes on each matcher its error, or how it changes the
+    /// number of matching alerts.
     pub fn preview(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Preview {
         let (times, errors) = self.times(cx, subject);
         let mut preview = if self.each.is_empty() {
@@ -225,8 +230,8 @@ impl Form {
         preview
     }
 
-    /// Validates the form and turns it into a draft. Returns all errors at once, except those that are recorded in the
-    /// lines.
+    /// Validates the form, and turns it into a silence that is ready to be saved. On failure it returns all error
+    /// messages at once, except that an invalid matcher's message is stored with that matcher.
     pub fn draft(&mut self, cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject) -> Result<Draft, Vec<Html>> {
         let source = subject.source();
         let (times, _) = self.times(cx, subject);
@@ -263,7 +268,7 @@ impl Form {
         })
     }
 
-    /// The comment as it is stored, with the schedule in front.
+    /// Returns the comment to store in the silence: the user's text, preceded by `schedule` if the silence repeats.
     fn full_comment(&self, subject: &Subject, schedule: Option<Schedule>) -> String {
         let text = untouched::text(&self.comment, subject.source().map(free_text));
         match (subject.source(), schedule) {
@@ -386,7 +391,8 @@ impl Form {
         }
     }
 
-    /// Returns the times that the silence would get, as far as they are valid, and the errors in them.
+    /// Computes the silence's start, end and repeat schedule from the form. Returns the valid ones, and error messages
+    /// for the others.
     fn times(&self, cx: &Context<'_>, subject: &Subject) -> (Times, Vec<Html>) {
         let time = &cx.request.time;
         let old = subject.silence();

@@ -56,7 +56,7 @@ struct EditorPage {
     needs_confirmation: bool,
     button: &'static str,
     is_new: bool,
-    /// The labels of the alerts in [`Form::each`].
+    /// The labels of each selected alert, if every one of them is to get a silence of its own.
     selected: Vec<Vec<Html>>,
 }
 

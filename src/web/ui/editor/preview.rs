@@ -40,9 +40,9 @@ pub struct Preview {
     pub more: Option<String>,
     pub receivers: Html,
     pub end: Html,
-    /// The short form of `end`, which is shown beside the save button.
+    /// A short text on when the silence ends, which is shown beside the save button.
     pub end_short: Html,
-    /// The end in the format of its input field, for the script.
+    /// The silence's end in the format of a `datetime-local` input, for the page's script.
     pub end_field: String,
     pub warnings: Vec<Html>,
     /// Errors that prevent saving.
@@ -67,14 +67,14 @@ pub struct Times {
 /// The alerts that the form matches and the effect of each line, from one pass over all alerts.
 struct Tally<'s> {
     matching: Vec<&'s ShownAlert>,
-    /// A number of alerts for each line. For a ticked line, it counts the alerts that only this line excludes. For an
-    /// unticked line, it counts the matching alerts that would remain if it were ticked.
+    /// For each matcher of the form, a count that shows its effect. For a ticked matcher, these are the alerts that it
+    /// alone excludes. For an unticked one, these are the matching alerts that would remain if it were ticked.
     by_line: Vec<usize>,
 }
 
 impl Preview {
-    /// Builds the preview of `lines`, and records each line's effect or error. `own` is the silence being edited, whose
-    /// alerts do not count as already silenced.
+    /// Builds the preview of a silence with the matchers in `lines`, and notes on each matcher its effect or its error.
+    /// `own` is the silence being edited, whose alerts do not count as already silenced.
     pub fn of(
         cx: &Context<'_>,
         dispatcher: &Dispatcher,
@@ -114,7 +114,7 @@ impl Preview {
         preview
     }
 
-    /// The preview of one silence for each of `alerts`.
+    /// Builds the preview for the case that each of `alerts` gets a silence of its own.
     pub fn of_each(cx: &Context<'_>, dispatcher: &Dispatcher, alerts: Vec<&ShownAlert>, times: Times) -> Self {
         let tally = Tally { matching: alerts, by_line: Vec::new() };
         let mut preview = Preview::default();
@@ -169,7 +169,8 @@ impl Preview {
         }
     }
 
-    /// Adds what depends on `times`: whether the silence applies now, and who is notified after its end.
+    /// Adds to the preview who will be notified after the silence ends. If the silence starts in the future, the
+    /// headline becomes "Would silence …".
     fn predict(
         &mut self,
         cx: &Context<'_>,
@@ -292,7 +293,7 @@ impl<'s> Tally<'s> {
         tally
     }
 
-    /// Notes on each line how it changes the number of alerts.
+    /// Notes on each matcher in `lines` how ticking or unticking it would change the number of silenced alerts.
     fn record_effects(&self, request: &PageRequest, lines: &mut Lines) {
         let matching = self.matching.len();
         // A silence for selected alerts needs all its lines, to keep later alerts out.

@@ -25,9 +25,10 @@ const SILENCES_MAX: usize = 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Placement {
     Row,
-    /// In the head of a group whose rows are all in the page, though perhaps folded or off the screen.
+    /// In the header line of a group whose alerts all have a row on the page, though perhaps collapsed or scrolled
+    /// away.
     AboveRows,
-    /// In the head of a group with alerts that have no row in the page.
+    /// In the header line of a group in which at least one alert has no row on the page.
     Head,
 }
 
@@ -45,7 +46,8 @@ impl Action {
         Action { text, url: to.build(), rows: String::new(), covers: None }
     }
 
-    /// Returns a button that changes the silences of `members` without a confirmation page.
+    /// Returns a button that posts to `to`, and so changes the silences of the alerts `members` without a confirmation
+    /// page.
     fn on_silences(text: &'static str, to: UrlBuilder, members: &[Member<'_>]) -> Self {
         let rows = ids(members);
         Action { text, url: to.with("rows", &rows).build(), rows, covers: None }
@@ -64,8 +66,9 @@ pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
     render(writer, &[member], Placement::Row, |path| naming(writer.request.to(path), &[member]))
 }
 
-/// Renders the buttons of a group's head. Returns `None` if the user may silence none of its alerts. With `has_rows`,
-/// the links name the current alerts, so that they leave out alerts that join later.
+/// Renders the buttons in a group's header line. Returns `None` if the user may silence none of its alerts. If the
+/// group's rows are shown (`has_rows`) and it has at most [`ROWS_MAX`] alerts, the links name its current alerts, and
+/// so leave out those that join later. Otherwise they name the whole group, unless it has only one alert.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     let members = group.members.as_slice();
     let placement = if has_rows && members.len() <= ROWS_MAX { Placement::AboveRows } else { Placement::Head };
@@ -88,7 +91,8 @@ fn naming(to: UrlBuilder, members: &[Member<'_>]) -> UrlBuilder {
     members.iter().fold(to, |to, member| to.with("from", &member.id().to_string()))
 }
 
-/// Renders the buttons for `members`. `form` turns the path of a form into its URL for all of `members`.
+/// Renders the buttons that acknowledge or silence the alerts `members`, or change their silences. Given the path of a
+/// form page, `form` returns the URL that opens it for these alerts.
 fn render(
     writer: &RowWriter<'_>,
     members: &[Member<'_>],
@@ -129,8 +133,8 @@ fn acknowledge(
     if placement == Placement::Head { confirmation_link } else { Action { rows: ids(active), ..confirmation_link } }
 }
 
-/// Returns the silences that the buttons change, each with the number of `members` that it matches. Only one kind is
-/// returned: the user's own acknowledgements, or else those of colleagues, or else ordinary silences.
+/// Returns the silences that the buttons of the alerts `members` act on, each with the number of these alerts that it
+/// matches. Only one kind is returned: the user's own acknowledgements, or else colleagues', or else ordinary silences.
 fn changed_silences<'s>(writer: &RowWriter<'s>, members: &[Member<'s>]) -> Vec<(&'s Silence, usize)> {
     let snapshot = writer.snapshot;
     let mut silences: BTreeMap<&str, (&Silence, usize)> = BTreeMap::new();
@@ -180,8 +184,8 @@ fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], placement: P
     extend(writer, first, members, asks).into_iter().chain([end("End silence")]).collect()
 }
 
-/// Returns the button *Extend 2 h*, which opens the editor if `asks` is set. Returns `None` if the silence cannot be
-/// edited.
+/// Returns the button *Extend 2 h* for `silence`. With `asks` it opens the editor, and otherwise it extends the silence
+/// at once. Returns `None` if the silence cannot be edited.
 fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], asks: bool) -> Option<Action> {
     silence.matchers()?;
 
@@ -193,8 +197,8 @@ fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], ask
     })
 }
 
-/// Returns the link *Take over*. Returns `None` if nobody else has acknowledged any of `members`, or if they are too
-/// many for the URL.
+/// Returns the link *Take over*, with which the user acknowledges alerts that a colleague has acknowledged. Returns
+/// `None` if `members` has no such alert, or has too many alerts for the URL.
 fn take_over(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Option<Action> {
     if members.len() > AT_ONCE_MAX {
         return None;

@@ -75,7 +75,8 @@ fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Ite
     delivery
 }
 
-/// Returns the sort key of `delivery`. Of a receiver's routing groups, the one with the lowest key is shown.
+/// Returns a sort key that puts failing deliveries first, then pending ones, then completed ones. If a receiver is
+/// reached through several aggregation groups, the delivery with the lowest key is shown.
 fn urgency(delivery: &Delivery) -> (u8, i64) {
     match delivery.kind {
         DeliveryState::Failing { since, .. } => (0, since.timestamp()),

@@ -46,8 +46,8 @@ impl<'s> Folding<'s> {
     }
 }
 
-/// Splits `rows` into visible and folded ones. Visible are those that `stays` accepts, and `few` others. Among the
-/// others, an alert name that has no row yet is preferred.
+/// Splits a group's `rows` into visible and collapsed ones. Rows that `stays` accepts are always visible, and so are
+/// `few` of the others, preferably with different alert names.
 fn split<'s>(
     rows: Vec<Member<'s>>,
     few: usize,

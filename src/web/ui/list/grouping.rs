@@ -22,7 +22,7 @@ const FOLDED_MAX: usize = 20;
 /// The maximum number of rows that are rendered for one group.
 pub const ROWS_MAX: usize = 50;
 
-/// An alert, and the routing group that it is listed for.
+/// An alert in a list, with the aggregation group for which it is listed. An alert can be in several such groups.
 #[derive(Clone, Copy)]
 pub struct Member<'s> {
     pub alert: &'s ShownAlert,
@@ -61,7 +61,8 @@ impl Member<'_> {
         filter.wants(self.alert, self.group.is_muted())
     }
 
-    /// Whether the page confirms the acknowledgement of this alert. The alert is then shown first in its group.
+    /// Whether the user has just acknowledged this alert, and the page shows the confirmation of that. The alert is
+    /// then shown first in its group.
     pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
         self.alert.is_acknowledged
             && self.alert.silenced_by.iter().any(|id| query.created.as_deref() == Some(id.as_str()))
@@ -124,8 +125,8 @@ impl<'s> ListGroup<'s> {
     }
 }
 
-/// Returns a sort rank from the severity's `rank` and the `state`. Above warning, acknowledged alerts come after the
-/// others of their level. Less severe alerts keep their position when they are acknowledged.
+/// Returns a sort rank, lowest for the most urgent, from an alert's severity `rank` and its `state`. For severities
+/// above warning, acknowledged alerts sort after the unacknowledged ones of the same severity.
 fn urgency(rank: u8, state: AlertState) -> u8 {
     2 * rank + u8::from(rank <= Level::High as u8 && state == AlertState::Acknowledged)
 }
@@ -174,7 +175,7 @@ pub struct Section<T> {
     pub items: Vec<T>,
     /// The number of items on all pages.
     pub total: usize,
-    /// The cursor of the next page, or `None` on the last page.
+    /// The sort key of this page's last item, after which the next page begins. `None` on the last page.
     pub next: Option<SortKey>,
 }
 

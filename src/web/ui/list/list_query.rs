@@ -50,11 +50,12 @@ pub struct ListQuery {
     pub created: Option<String>,
 }
 
-/// A position in a sorted list. The last key of a page is the cursor of the next.
+/// The key by which the alerts or groups of a list are sorted. The key of a page's last item also serves as the cursor
+/// for the next page.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SortKey {
     rank: u8,
-    /// The negated start in milliseconds, so that the newest sorts first.
+    /// The start time of the alert or group in milliseconds, negated so that the newest sorts first.
     age: i64,
     name: String,
     id: u64,

@@ -44,9 +44,10 @@ pub struct Line {
     /// Whether the alert is critical, and neither acknowledged nor suppressed.
     pub is_critical: bool,
     pub mark: Html,
-    /// The name of the severity. Empty if the icon in `mark` is enough.
+    /// The name of the severity. Empty if the severity's icon says enough.
     pub severity: Html,
-    /// The alert name, unless the group above shows it. A group's head has its labels here.
+    /// In an alert's row, the alert name, or `None` if the group's header already shows it. In a group's header, the
+    /// group labels.
     pub name: Option<Html>,
     /// The number of a group's alerts as text, such as `5 alerts`. Empty in an alert's row.
     pub size: String,
@@ -100,7 +101,7 @@ pub struct GroupView {
 #[template(path = "group_status.html")]
 struct GroupStatus {
     counts: Counts,
-    /// Whether only some of the alerts fire. The size in the head then already counts the suppressed ones.
+    /// Whether the group has both firing and suppressed alerts. Its header then already counts the suppressed ones.
     is_mixed: bool,
     status: Html,
 }
@@ -122,7 +123,7 @@ impl GroupStatus {
 pub struct RowView {
     pub id: String,
     pub line: Line,
-    /// The alert's name and main label values as plain text, for screen readers.
+    /// The alert's name and the label values that identify it, as plain text for screen readers.
     pub plain_title: String,
     /// The alert's name, for the script, which counts the folded rows by name.
     pub name: String,
@@ -150,8 +151,8 @@ impl RowWriter<'_> {
         &self.request.time
     }
 
-    /// Builds the view of `group`, whose members must be sorted. If `open`, the view has rows, of which the critical
-    /// ones and `few` others are visible. `head_chooser` chooses the labels in the group's head.
+    /// Builds the template data of `group`, whose alerts must be sorted. If `open`, it includes their rows, of which
+    /// the critical ones and `few` others are visible. `head_chooser` picks the labels for the group's header line.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
@@ -244,8 +245,8 @@ impl RowWriter<'_> {
         }
     }
 
-    /// Renders the time column of `members`: the strip of recent firings, and the age. `first` is the most urgent
-    /// member.
+    /// Renders the time column for the alerts `members`: a small timeline of their recent firings, and since when they
+    /// fire. `first` is the most urgent of them; only alerts with its name, severity and state are considered.
     fn time_column(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
         let time = self.time();
         let firings = members
@@ -397,8 +398,7 @@ fn alert_name(name: &str) -> Html {
     }
 }
 
-/// Renders a group's name: the `alertname` if it is a group label, then the other group labels that `head_chooser`
-/// chooses.
+/// Renders a group's name from its group labels: first the `alertname`, then the labels that `head_chooser` picks.
 pub fn group_name(group: &ListGroup<'_>, head_chooser: &LabelChooser<'_>) -> Html {
     if group.labels.is_empty() {
         return html!("<span class=\"dim\">No group labels</span>");

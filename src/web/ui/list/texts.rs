@@ -14,8 +14,8 @@ use crate::{
     },
 };
 
-/// The number of bytes at the start of a text in which a label's value can replace showing the label. A later
-/// occurrence is too hard to spot.
+/// A label is left out of a row if its value already occurs within this many bytes at the start of the row's text. A
+/// later occurrence is too hard to spot.
 const IN_SIGHT: usize = 100;
 /// The maximum number of characters of a text that has highlighted values. The style sheet never truncates such a text,
 /// so it has to be short.
@@ -28,7 +28,7 @@ const VALUE_MIN: usize = 4;
 #[derive(Default)]
 pub struct RowText {
     text: String,
-    /// The sorted byte ranges of `text` that hold values naming the affected object.
+    /// The sorted byte ranges of the text that are highlighted, because they name the affected object, such as a pod.
     subjects: Vec<Range<usize>>,
 }
 
@@ -85,7 +85,8 @@ impl RowText {
         self.stressed().any(|stressed| stressed == value)
     }
 
-    /// Whether the text contains `value` and has highlights, which means that the style sheet never truncates it.
+    /// Whether a reader is sure to see `value` in the row's text. That requires a text with highlighted label values,
+    /// because only such a text is never truncated.
     pub fn says(&self, value: &str) -> bool {
         self.names_subject() && find_word(&self.text, value).is_some()
     }
@@ -149,7 +150,8 @@ fn find_word(text: &str, value: &str) -> Option<Range<usize>> {
     text.match_indices(value).map(|(start, _)| start..start + value.len()).find(is_whole)
 }
 
-/// Whether the characters `beside` a word, read away from it, make it part of a longer word.
+/// Whether a match in a text is only part of a longer word. `beside` yields the characters on one side of the match,
+/// the nearest first.
 fn continues(mut beside: impl Iterator<Item = char>) -> bool {
     match beside.next() {
         Some('-' | '_' | '.' | ':') => beside.next().is_some_and(char::is_alphanumeric),

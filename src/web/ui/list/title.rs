@@ -25,7 +25,7 @@ pub struct LabelChooser<'s> {
     /// The number of rows that have each name-value pair.
     counts: HashMap<(&'s str, &'s str), usize>,
     rows: Vec<&'s Labels>,
-    /// If the rows are groups, the labels of each group's first alert.
+    /// When labels are chosen for group headers, the labels of each group's first alert, for comparing the groups.
     firsts: Vec<&'s Labels>,
 }
 
@@ -50,8 +50,8 @@ impl<'s> LabelChooser<'s> {
         LabelChooser { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
     }
 
-    /// Returns the labels to show in the head of `group`, and the number left out. A group of one also shows the main
-    /// labels of its alert that `text` does not mention.
+    /// Returns the labels to show in the header line of `group`, and the number left out. A group with a single alert
+    /// also shows labels that identify that alert, unless the row's `text` already mentions them.
     pub fn of_head<'l>(
         &self,
         group: &'l ListGroup<'_>,
@@ -127,7 +127,8 @@ impl<'s> LabelChooser<'s> {
         LabelChooser::among(group.members.get(..ROWS_MAX).unwrap_or(&group.members)).hiding(group.labels.names())
     }
 
-    /// The alert's name, if its row has to show it.
+    /// Returns the `alertname` in `labels` for an alert's row, or `None` if it is hidden, as when the group's header
+    /// shows it.
     pub fn name<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
         if self.hidden.contains(&"alertname") { None } else { labels.get("alertname") }
     }
@@ -196,15 +197,15 @@ impl<'s> LabelChooser<'s> {
     }
 }
 
-/// Whether `member` has the severity, state and name of `first`. The icon and age in a group's head are those of
-/// `first`, and then represent `member` too.
+/// Whether `member` has the same severity, state and alert name as `first`, the most urgent alert of its group. The
+/// icon and age in the group's header stand only for such alerts.
 pub fn is_like(first: Member<'_>, member: &Member<'_>) -> bool {
     member.alert.severity == first.alert.severity
         && member.state() == first.state()
         && member.alert.name() == first.alert.name()
 }
 
-/// Returns the earliest start among the `members` that are like `first`. See [`is_like`].
+/// Returns the earliest start time among the `members` that have the same severity, state and alert name as `first`.
 pub fn since(first: Member<'_>, members: &[Member<'_>]) -> Time {
     members.iter().fold(first.alert.starts_at, |since, member| {
         if member.alert.starts_at < since && is_like(first, member) { member.alert.starts_at } else { since }

@@ -22,7 +22,7 @@ pub struct Chart {
     pub bars: Vec<Bar>,
     /// The label and URL of each part of the time axis. All parts have the same width.
     pub parts: Vec<(String, String)>,
-    /// The value at the top of the scale. `step` is the time that one bar stands for.
+    /// The number of notifications at the top of the chart's vertical axis.
     pub most: usize,
     pub step: String,
     /// The number of bars at the left for which there is no history.

@@ -60,7 +60,7 @@ struct ReportPage<'r> {
     report: &'r Report,
     /// The key figures, each as value, description, and value in the previous period.
     figures: Vec<(String, String, Option<String>)>,
-    /// URL and text of the link that counts heartbeats, or leaves them out.
+    /// URL and text of the link that toggles whether the report includes heartbeats, the alerts that always fire.
     heartbeats: Option<(String, String)>,
     chart: Chart,
     shadow: Option<&'r Comparison>,
@@ -71,7 +71,8 @@ struct ReportPage<'r> {
     pages_title: &'static str,
     pages: Vec<NotificationRow>,
     has_more_pages: bool,
-    /// The shift hand-over as text. `None` if the period has an explicit end, and so may lack the last hours.
+    /// The hand-over text for the next on-call shift. `None` if the report's period has an explicit end, and so may
+    /// lack the last hours.
     shift: Option<String>,
     /// The URL of this report in the API, without the parameter `format`.
     export: String,
@@ -101,7 +102,8 @@ struct Subject<'r> {
     row: &'r Row,
     name: Html,
     href: String,
-    /// The row's notifications, and those at night, as percentages of the largest row.
+    /// The row's number of notifications, and its number of those at night, as percentages of the highest number of
+    /// notifications in the table.
     shares: (usize, usize),
 }
 
@@ -247,8 +249,8 @@ fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
 }
 
-/// Reads the history of `search`, and finds the integrations whose last attempt failed. With a filter, an alert outside
-/// the filter may have reached the receiver since, so the history of all alerts is then read too.
+/// Reads the notification history that `search` selects, and finds the integrations whose last attempt failed. If the
+/// search is filtered, the unfiltered history is read too, because another alert may have reached the receiver since.
 async fn history_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
     let history = search.history(cx).await;
     let mut failures = LastFailure::all(cx.config, &history);
@@ -356,8 +358,8 @@ fn subjects<'r>(search: &Search<'_>, report: &'r Report) -> Vec<Subject<'r>> {
     report.subjects.iter().take(SUBJECTS_MAX).map(subject).collect()
 }
 
-/// Returns the newest notifications whose time `wanted` accepts, and whether there are more. The integrations of one
-/// receiver share a row.
+/// Returns table rows for the newest notifications whose time `wanted` accepts, and whether more were left out. The
+/// integrations of one receiver share a row.
 fn notification_rows(
     cx: &Context<'_>,
     history: &MergedHistory,

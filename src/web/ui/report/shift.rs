@@ -25,8 +25,8 @@ use crate::{
 pub const SHIFT: TimeDelta = TimeDelta::hours(12);
 /// The usual maximum number of lines in a section. Alerts above warning are listed beyond this limit.
 const LINES_MAX: usize = 10;
-/// The maximum number of lines for firings that were never delivered. It is high because the next shift may learn of
-/// these alerts nowhere else.
+/// The maximum number of lines in the shift hand-over for alerts that fired but were never delivered. It is high
+/// because the next shift may learn of these alerts nowhere else.
 const NEVER_DELIVERED_MAX: usize = 50;
 
 /// An integration whose last attempt has failed.
@@ -37,8 +37,8 @@ pub struct LastFailure {
 }
 
 impl LastFailure {
-    /// Returns the last failures of the integrations that are still configured. The heartbeats must not yet have been
-    /// removed from `history`.
+    /// Returns the configured integrations whose last attempt in `history` failed. `history` must still include the
+    /// notifications of heartbeats, the alerts that always fire.
     pub fn all(config: &Config, history: &MergedHistory) -> Vec<LastFailure> {
         let configured = |failure: &Failure| {
             let kind = failure.target.integration_in(config)?.kind;
@@ -121,8 +121,8 @@ fn never_delivered(out: &mut String, report: &Report) {
     section(out, &title, lines, NEVER_DELIVERED_MAX);
 }
 
-/// Returns the alerts that match `filter`, notify somebody, and are neither heartbeats nor drills, the most severe
-/// first.
+/// Returns the alerts that match `filter` and notify a person, the most severe first. That excludes always-firing
+/// heartbeats and the test alerts of `carillonctl cluster drill`.
 fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s ShownAlert> {
     let is_wanted = |alert: &&ShownAlert| {
         let is_for_people = |group: &&Group| group.has_integrations() && !has_heartbeat_name(&group.info.receiver.name);

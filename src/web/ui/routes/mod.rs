@@ -48,7 +48,7 @@ struct RoutesPage {
     now: String,
 }
 
-/// The routes that are drawn. Their ancestors are drawn too.
+/// The routes that the page shows of the routing tree, after searching and paging. Their ancestors are drawn too.
 struct Listed {
     /// The depth-first indices of the routes, ascending.
     indices: Vec<usize>,
@@ -58,8 +58,8 @@ struct Listed {
 }
 
 impl Listed {
-    /// Chooses the routes to draw from `all`. For a large tree, these are only the matching routes `ends`, if there are
-    /// any.
+    /// Chooses which of `all` routes to draw. `ends` has the indices of the routes that match the labels entered by the
+    /// user. A large tree shows only those, unless `ends` is empty; otherwise the search text and the page decide.
     fn of(all: &[&Route], ends: &BTreeSet<usize>, request: &PageRequest) -> Self {
         let find = Find::of(request);
         let is_found = |route: &Route| {
@@ -99,14 +99,15 @@ struct Week {
 struct Day {
     name: &'static str,
     is_today: bool,
-    /// The times within the interval, each as start and length in minutes of the day.
+    /// The parts of this day that lie within the time interval, each as start (minutes after midnight) and length in
+    /// minutes.
     spans: Vec<(i64, i64)>,
     words: String,
     class: &'static str,
     now: Option<i64>,
 }
 
-/// A route of the tree.
+/// The template data for drawing one route of the routing tree, including its already rendered children.
 #[derive(Template)]
 #[template(path = "route.html")]
 struct Branch<'r> {

@@ -45,7 +45,8 @@ impl<'l> Names<'l> {
         name_with(alert, &self.labels_of(alert))
     }
 
-    /// Returns the labels that [`Names::of`] shows after the `alertname`.
+    /// Returns the labels that identify `alert` among the listed alerts: the affected object, and any others needed to
+    /// tell it from alerts with the same name.
     pub fn labels_of(&self, alert: &'l Labels) -> Vec<(&'l str, &'l str)> {
         let count = |pair: &(&'l str, &'l str)| self.counts.get(pair).copied().unwrap_or(0);
         let (mut candidates, mut others): (Vec<_>, Vec<_>) =
@@ -72,7 +73,8 @@ impl<'l> Names<'l> {
         chosen
     }
 
-    /// Renders the labels of [`Names::labels_of`], and the severity if only that distinguishes `alert` from another.
+    /// Renders the labels that identify `alert` among the listed alerts. The severity is added if only that
+    /// distinguishes it from another alert.
     pub fn html(&self, alert: &'l Labels) -> Html {
         let mut pairs = self.labels_of(alert);
         let severity = alert.get("severity");

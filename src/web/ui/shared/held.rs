@@ -11,7 +11,8 @@ use crate::{
     },
 };
 
-/// Returns the held alerts that the matchers of `filter` accept, the most severe first.
+/// Returns the alerts that have expired on this node but may still fire, because the node may have missed a post. Only
+/// those that the matchers of `filter` accept are returned, the most severe first.
 pub fn matching<'s>(cx: &Context<'s>, filter: &Filter) -> Vec<&'s Entry> {
     let mut held = cx.held();
     held.retain(|entry| filter.matchers().all(|matcher| matcher.matches(entry.labels())));
@@ -32,7 +33,8 @@ pub fn text(cx: &Context<'_>, held: &[&Entry]) -> Html {
     )
 }
 
-/// Returns the warning box that lists the `held` alerts. Empty if there are none.
+/// Renders a warning that lists `held`, the alerts that have expired on this node but may still fire. Empty if there
+/// are none.
 pub fn headline(cx: &Context<'_>, held: &[&Entry]) -> Html {
     if held.is_empty() {
         return Html::default();

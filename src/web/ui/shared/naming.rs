@@ -25,7 +25,7 @@ const IDENTIFYING: [&str; 15] = [
     "instance",
     "container",
 ];
-/// The labels among [`IDENTIFYING`] that name a machine.
+/// The names of the labels that identify a machine.
 pub const HOSTS: [&str; 4] = ["node", "host", "hostname", "instance"];
 /// The labels that give an alert's location or owner, but not the affected object.
 pub const SCOPES: [&str; 8] = ["cluster", "datacenter", "dc", "env", "environment", "region", "team", "zone"];
@@ -116,7 +116,8 @@ pub fn is_subject(labels: &Labels, pair: (&str, &str)) -> bool {
     IDENTIFYING.contains(&pair.0) && !is_technical(labels, pair)
 }
 
-/// Returns the labels of [`affected`], or else the best other label.
+/// Returns the labels that best identify an alert: those that name the affected object and its host, or else the best
+/// single other label.
 pub fn main_labels(labels: &Labels) -> Vec<(&str, &str)> {
     let mut pairs = affected(labels);
     if pairs.is_empty() {
@@ -125,12 +126,12 @@ pub fn main_labels(labels: &Labels) -> Vec<(&str, &str)> {
     pairs
 }
 
-/// Returns an alert's name, followed by its [`main_labels`].
+/// Returns a short name for an alert: its `alertname`, followed by the labels that best identify it, such as its pod.
 pub fn alert_summary(labels: &Labels) -> String {
     name_with(labels, &main_labels(labels))
 }
 
-/// Returns the first of `pairs`, and also the second if the first is a mount point.
+/// Returns the first label of `pairs`. If that is `mountpoint`, which means little alone, the second is included too.
 fn leading<'p, 'l>(pairs: &'p [(&'l str, &'l str)]) -> &'p [(&'l str, &'l str)] {
     // A mount point says nothing without its host.
     let shown = 1 + usize::from(pairs.first().is_some_and(|(label, _)| *label == "mountpoint"));

@@ -10,7 +10,7 @@ use crate::web::ui::{
     request::PageRequest,
 };
 
-/// The maximum number of items in one part of a list.
+/// The maximum number of items on one page of a paginated list.
 pub const ITEMS_MAX: usize = 200;
 
 /// Paginates one list of a page.
@@ -18,7 +18,7 @@ pub struct Paging<'a> {
     pub request: &'a PageRequest,
     /// The path of the page that shows the list.
     pub path: &'a str,
-    /// The id of the list's HTML element. It is also the name of the query parameter with the number of the part.
+    /// The id of the list's HTML element. It is also the name of the query parameter that holds the list's page number.
     pub id: &'a str,
     /// The plural noun for the list's items, such as `routes`.
     pub items: &'a str,
@@ -35,13 +35,14 @@ struct Links<'a> {
 }
 
 impl Paging<'_> {
-    /// Reduces `list` to the requested part, and returns the links to the previous and next parts. The result is empty
-    /// if the list has only one part.
+    /// Reduces `list` to the items of the requested page, and returns the links to the previous and next pages. The
+    /// result is empty if all items fit on one page.
     pub fn cut<T>(&self, list: &mut Vec<T>) -> Html {
         self.cut_around(list, 0)
     }
 
-    /// Like [`Self::cut`], but keeps the part with the item at `index` if no part was requested.
+    /// Reduces `list` to one page and returns the paging links, like [`Self::cut`]. If the request names no page, the
+    /// one with the item at `index` is chosen.
     pub fn cut_around<T>(&self, list: &mut Vec<T>, index: usize) -> Html {
         let total = list.len();
         if total <= ITEMS_MAX {
@@ -94,7 +95,7 @@ impl<'a> Find<'a> {
         self.text.is_empty() || name.to_lowercase().contains(&self.lowercase)
     }
 
-    /// Renders the search form. It is left out if nothing is searched and all `total` items fit into one part.
+    /// Renders the search form above a list. Empty if there is no search text and all `total` items fit on one page.
     pub fn form(&self, paging: &Paging<'_>, label: &str, total: usize) -> Html {
         if total <= ITEMS_MAX && self.text.is_empty() {
             return Html::default();

@@ -133,7 +133,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
     (from.unwrap_or(to.unwrap_or(request.time.now) - TimeDelta::hours(hours)), to)
 }
 
-/// Replaces the node names in the gaps of `history` with their display names.
+/// Gives display names to the nodes that `history` lists as missing, that is, those whose logs it lacks.
 pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
     for gap in &mut history.gaps {
         if let Gap::Node(name, _) = gap {
@@ -142,8 +142,8 @@ pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
     }
 }
 
-/// Describes the gaps of `history`. It leaves out that the logs begin after the start of the period, because the page's
-/// heading already gives their start.
+/// Returns a sentence for each way in which `history` is incomplete, such as a node that did not answer. Logs that
+/// begin after the start of the period are not mentioned, because the page's heading already gives their start.
 pub fn gaps(time: &LocalTime, history: &MergedHistory) -> Vec<String> {
     let from = time.short(history.from);
     history.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()

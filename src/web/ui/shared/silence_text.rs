@@ -39,8 +39,9 @@ pub fn matchers(silence: &Silence) -> Vec<Html> {
     .collect()
 }
 
-/// Renders the matcher on [`crate::state::silence::LABEL_NAMES`] as "no further labels". Label names that its `value`
-/// allows and that are not among `shown` are listed as exceptions.
+/// Renders the special silence matcher that limits which label names an alert may have, as "no further labels". `value`
+/// is its regex of allowed names. Those that are not in `shown`, the names of the other matchers, are listed as
+/// exceptions.
 pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
     let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
     let rest = rest.trim_matches('|').replace('|', ", ");

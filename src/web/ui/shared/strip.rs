@@ -15,7 +15,7 @@ use crate::{
     web::ui::html::Html,
 };
 
-/// Returns the x coordinate of `at` in a strip that is `width` units wide.
+/// Returns the x coordinate of the time `at` on a timeline of the last 24 hours that is `width` units wide.
 pub fn x(now: Time, at: Time, width: i64) -> i64 {
     let age = (now - at).clamp(TimeDelta::zero(), RECENT).num_seconds();
     width - (width * width * age / RECENT.num_seconds()).isqrt()
@@ -58,12 +58,12 @@ pub fn bars(
 struct Strip {
     width: i64,
     path: String,
-    /// The highest number of firings among the alerts.
+    /// The highest number of times that any one of the timeline's alerts has fired in the last 24 hours.
     most: usize,
 }
 
-/// Renders the strip for a row of a list. Each of `alerts` is given as its past firings and the start of its current
-/// one. The result is empty if each alert fired only once, because the age beside the strip is enough then.
+/// Renders the small 24-hour timeline in a row of the alert list. Each of `alerts` is given as the periods in which it
+/// fired before, and the start of its current firing. Empty if each fired only once, because the row's age says enough.
 pub fn of_row(now: Time, alerts: impl Iterator<Item = (Vec<(Time, Time)>, Time)>) -> Html {
     const WIDTH: i64 = 192;
     let mut spans = Vec::new();

@@ -25,8 +25,8 @@ pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Opt
     near.map(|ahead| minute + ahead).chain(far).find(|at| !holds(*at))
 }
 
-/// Returns a phrase such as `, or until 04:01:00 at the latest` for the end of the settle timeout. It is empty after
-/// that time, which happens when a paused node settles again.
+/// Returns a phrase such as `, or until 04:01:00 at the latest` that says when this node stops waiting for gossip to
+/// settle. It is empty if that time has passed, as when a node has to settle again after a pause.
 pub fn settles_by(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Html {
     let by = started_at + delta(cluster.setup.settle_timeout);
     if by > time.now { html!(", or until {} at the latest", time.clock(by)) } else { Html::default() }

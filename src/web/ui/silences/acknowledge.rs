@@ -54,10 +54,11 @@ struct AcknowledgePage {
     are_ticked: bool,
     /// The number of listed alerts that somebody else has acknowledged.
     taken: usize,
-    /// The matchers of "and later ones like them". `others` is the number of further alerts that they match now.
+    /// The matchers that apply if the user chooses to also acknowledge similar alerts that fire later.
     later: Vec<Html>,
     others: usize,
-    /// A phrase that names the labels that `later` leaves out, such as `on any pod`.
+    /// A phrase such as `on any pod`, which names the labels that are ignored if similar later alerts are acknowledged
+    /// too.
     dropped: Option<String>,
     is_later: bool,
     needs_later: bool,
@@ -75,8 +76,8 @@ struct Listed {
     author: Option<String>,
 }
 
-/// Renders the confirmation page for an acknowledgement, which changes nothing. The link in a notification leads here,
-/// and so does a wide acknowledgement.
+/// Renders the page that asks the user to confirm an acknowledgement; it changes nothing itself. The link in a
+/// notification leads here, and so does a button that would acknowledge too much for one click.
 pub fn page(cx: &Context<'_>) -> Answer {
     let Some(Linked { alerts: selected, is_uncertain }) = selected(cx, &cx.request.query) else {
         return cx.not_found("This link is cut off or damaged. Look for the alerts on the Alerts page.");
@@ -143,7 +144,8 @@ pub async fn submit(cx: &Context<'_>, silences: &Silences) -> Answer {
     answer
 }
 
-/// Saves an acknowledgement for each entry of `all`, and returns their ids. Stops at the first that cannot be saved.
+/// Saves one acknowledgement silence for each set of matchers in `all`, and returns their ids. Stops at the first that
+/// cannot be saved.
 async fn save_all(
     request: &PageRequest,
     silences: &Silences,
@@ -169,7 +171,8 @@ async fn save_all(
     Ok(ids)
 }
 
-/// Expires the earlier acknowledgements of the `taken` alerts, unless they also cover other alerts.
+/// Expires the earlier acknowledgements of `taken`, the alerts that the user has taken over from somebody else. An
+/// acknowledgement that also covers other alerts stays.
 async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAlert]) {
     let mut counts = BTreeMap::new();
     for old in
@@ -186,8 +189,8 @@ async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAler
     }
 }
 
-/// Returns an error page if the alerts in `target` do not fire on this node but may still fire elsewhere. That is the
-/// case if they are held, or if the node is cut off from its cluster.
+/// Returns an error page if the alerts that the parameters `target` select do not fire on this node, but may still
+/// fire. That is the case if the node may have missed their latest post, or if it is cut off from its cluster.
 fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
     let matchers = link_filter::matchers(cx, target).ok()?;
     let mut held = cx.held();
@@ -297,7 +300,8 @@ fn selected<'s>(cx: &Context<'s>, target: &Pairs) -> Option<Linked<'s>> {
     Some(selected)
 }
 
-/// Returns the warnings that make the acknowledgement of `selected` need a confirmation, whatever their number.
+/// Returns warnings about acknowledging the `selected` alerts, such as that they belong to several teams. With any
+/// warning the user has to confirm, however few the alerts are.
 fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     let named = |names: BTreeSet<&str>| listing(names.into_iter().map(|name| bdi(&cut(name, 40))));
 
@@ -318,8 +322,8 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     warnings
 }
 
-/// Returns the lines of one or more silences that together match exactly the `selected` alerts. Alerts that differ only
-/// in the label with the most values share a silence.
+/// Returns the matchers of one or more silences that together match exactly the `selected` alerts. Alerts that differ
+/// only in the label with the most values share a silence.
 fn exact(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Lines> {
     if let Some(lines) = selection::allowed_exact_lines(cx, selected) {
         return vec![lines];

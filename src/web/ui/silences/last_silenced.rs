@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-/// When each of some silences last suppressed a notification. The default value knows nothing of any silence.
+/// For each silence that was looked up, when it last kept an alert out of a notification. The default value is empty.
 #[derive(Default)]
 pub struct LastSilenced(SilenceActivity);
 
@@ -23,7 +23,8 @@ impl LastSilenced {
         LastSilenced(decisions.silence_activity(&ids).await)
     }
 
-    /// Returns a short remark on the last activity of `silence`, to follow its current effect. It may be empty.
+    /// Returns a short remark on when `silence` last kept alerts out of a notification, for appending to the text on
+    /// what it matches now. Empty if the silence is pending or nothing is known.
     pub fn remark(&self, time: &LocalTime, silence: &Silence, state: State) -> Html {
         let last = self.0.get(silence.id.as_str());
         match (state, last, self.0.since) {
@@ -41,7 +42,8 @@ impl LastSilenced {
         }
     }
 
-    /// Returns the long form of [`Self::remark`], for the silence's own page. Returns `None` for a pending silence.
+    /// Describes in full when `silence` last kept alerts out of a notification, for the silence's own page. Returns
+    /// `None` for a pending silence.
     pub fn description(&self, time: &LocalTime, silence: &Silence, state: State) -> Option<Html> {
         if state == State::Pending {
             return None;

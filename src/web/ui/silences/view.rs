@@ -31,7 +31,7 @@ pub struct SilenceView {
     /// The comment, or else the id, as short plain text for titles and the accessible names of buttons.
     pub plain: String,
     pub matchers: Vec<Html>,
-    /// The matchers that the list folds.
+    /// The silence's less important matchers, which the list hides until the user expands them.
     pub folded: Vec<Html>,
     pub effect: Html,
     /// The forecast of who is notified after the silence ends. It is set only in the list, for a silence that ends

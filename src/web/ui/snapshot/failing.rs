@@ -69,8 +69,9 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
     found
 }
 
-/// Returns a status for each integration of `group` that has not been notified of an active alert that was loaded from
-/// disk. No attempt is made until such an alert is confirmed, so the dispatcher has no delivery for it.
+/// Returns a waiting status for each integration of `group` that was never notified of an active alert restored from
+/// disk. After a restart, the node waits for such an alert to be posted again before it notifies, so the dispatcher
+/// reports no delivery for it.
 fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
     let members = group.members.iter().filter_map(|at| alerts.get(*at));
     let (restored, deadlines): (Vec<_>, Vec<_>) = members

@@ -36,7 +36,7 @@ use crate::{
 /// The number of alerts from which snapshots are cached.
 const CACHE_FROM: usize = 5_000;
 const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
-/// The maximum age of a snapshot that is used for suggestions.
+/// The maximum age of a cached snapshot of the alerts that is still used to suggest completions for a filter.
 const STALE_AGE_MAX: Duration = Duration::from_secs(300);
 /// The name of an alert that kube-prometheus fires only to inhibit other alerts.
 const INFO_INHIBITOR: &str = "InfoInhibitor";
@@ -224,7 +224,7 @@ struct Sources {
 #[derive(Default)]
 struct CacheState {
     cached: Option<Cached>,
-    /// Incremented after a change, so that a snapshot begun earlier is not cached.
+    /// A counter that is incremented when the cache is invalidated. A snapshot begun at an earlier value is not cached.
     generation: u64,
     /// Whether a background refresh is running.
     is_refreshing: bool,

@@ -47,12 +47,12 @@ pub struct Group {
     pub id: Fingerprint,
     /// The group's unresolved alerts, as indices of [`Snapshot::alerts`], in no order.
     pub members: Vec<usize>,
-    /// The id of the group in the default view, which merges routing groups with the same labels.
+    /// The id under which the default view lists this group. That view merges aggregation groups with the same labels.
     pub merged_id: Fingerprint,
     /// The status of the group's oldest failing delivery, or `None` if none fails.
     pub failure: Option<Box<DeliveryStatus>>,
-    /// The failing delivery of each integration that has had an attempt, including deliveries that a permanent error
-    /// has ended.
+    /// The status of each integration whose attempts to notify this group have failed, including those that gave up
+    /// after a permanent error.
     pub failed_tries: Vec<(LogKey, DeliveryStatus)>,
 }
 
@@ -60,8 +60,8 @@ pub struct Group {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlertState {
     Active,
-    /// Silenced by an acknowledgement. Only lists distinguish this from `Silenced`: see `Member::state` in
-    /// `list::grouping`.
+    /// Silenced by an acknowledgement, a silence with which somebody says that they work on the alert. Only lists of
+    /// alerts distinguish this from `Silenced`: see `Member::state` in `list::grouping`.
     Acknowledged,
     Silenced,
     Inhibited,

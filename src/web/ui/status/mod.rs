@@ -61,7 +61,7 @@ struct StatusPage {
     ignored_paging: Html,
     table: Table,
     may_test: bool,
-    /// The expected alerts, each as name, labels and state.
+    /// The alerts that the configuration expects to keep arriving, each as name, labels, and whether it does arrive.
     expected: Vec<(String, Vec<Html>, Html)>,
     expected_paging: Html,
     since: Html,
@@ -125,7 +125,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     render(StatusCode::OK, &page)
 }
 
-/// Returns the name, labels and state of each expected alert, the missing ones first.
+/// Returns a row for each alert that the configuration expects to keep arriving: its name, its labels, and whether it
+/// does arrive. The missing ones come first.
 fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)> {
     let time = &cx.request.time;
     let mut expected = expected_alerts(cx.config, alerts, time.now);

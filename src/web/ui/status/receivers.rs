@@ -33,7 +33,7 @@ pub struct Table {
     pub rows: Vec<Row>,
     pub find: Html,
     pub paging: Html,
-    /// The number of failing integrations that are not among `rows`.
+    /// The number of failing integrations that this page of the table does not show.
     pub failing_elsewhere: usize,
 }
 
@@ -52,12 +52,13 @@ pub struct Row {
 #[derive(Template)]
 #[template(path = "spark.html")]
 struct Spark {
-    /// The left edge and the height of each bar.
+    /// The sparkline's bars for failed attempts, each as x coordinate and height.
     bars: Vec<(usize, usize)>,
     points: String,
 }
 
-/// How complete the merged history is.
+/// Whose delivery attempts the history merged from the nodes' logs has: those of all nodes, of only some, or of a
+/// shadow, which is a node that only records what it would have sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Record {
     Whole,
@@ -76,7 +77,7 @@ struct Attempts {
     last: Option<(Time, Option<String>)>,
     /// The time and cause of each delivery that was not sent as configured, oldest first.
     degradations: Vec<(Time, Box<str>)>,
-    /// The number of firings that were never delivered.
+    /// The number of times that an alert fired and its notification was never delivered.
     given_up: usize,
     /// Whether a delivery is failing on this node now, even if those of other groups succeed.
     is_stuck: bool,
@@ -108,7 +109,8 @@ impl Attempts {
         (!self.fails(), is_whole, self.failed == [0; SLOTS], Reverse(self.sent.iter().sum()))
     }
 
-    /// Renders the worst known outcome. It is green only if every attempt is recorded and was sent as configured.
+    /// Renders a badge with the integration's worst known outcome in the last day. It is green only if every attempt is
+    /// recorded and was sent as configured. `record` says which nodes' attempts are known.
     fn outcome(&self, record: Record) -> Html {
         let sent: usize = self.sent.iter().sum();
         let failed: usize = self.failed.iter().sum();
@@ -139,7 +141,8 @@ impl Attempts {
         html!("<span class=\"dim\">{}</span>", words)
     }
 
-    /// Describes the newest attempt, and the newest degraded delivery if there is one.
+    /// Describes the integration's newest attempt. Also describes its newest delivery that succeeded but was not sent
+    /// as configured, if there was one.
     fn last_answer(&self, record: Record, time: &LocalTime) -> Html {
         let Some((at, error)) = &self.last else { return Html::default() };
         let words = match error {

@@ -16,10 +16,10 @@ use crate::{
     },
 };
 
-/// The maximum number of start times for which checks are kept, the newest first. The two senders of an HA pair give
-/// one firing several start times.
+/// The maximum number of an alert's start times for which findings from the decision logs are kept; the oldest are
+/// dropped. The two senders of an HA pair give one firing several start times.
 const STARTS_MAX: usize = 2_000;
-/// The maximum number of request records that are kept, the newest first.
+/// The maximum number of log records about requests to receivers that are kept for one alert; the oldest are dropped.
 const REQUESTS_MAX: usize = 2_000;
 
 pub struct Check {
@@ -42,19 +42,20 @@ pub enum Found {
     /// The alert was firing, and nothing kept it from being sent.
     Firing,
     Ended {
-        /// Since when a notification of the group had been due, if one was.
+        /// If a notification of the group was outstanding when a flush saw the alert resolved, since when it had been.
         due_since: Option<Time>,
     },
     /// The resolution was only written to the notification log, because `send_resolved` was off.
     EndNoted,
 }
 
-/// What one decision says about a request to a receiver. The decision may be the sending node's own or a peer's.
+/// What one entry of a decision log says about a request to a receiver. The entry may come from the sending node, or
+/// from a peer that observed it.
 pub struct Request {
-    /// The node that made or claimed the request.
+    /// The node that made the request to the receiver, or announced to its peers that it would.
     pub node: Arc<str>,
     pub target: Target,
-    /// A time at which the request was claimed or in flight.
+    /// A time at which the request to the receiver was in flight, or had been announced to the peers.
     pub at: Time,
     /// The alert's status in the request.
     pub status: Status,
@@ -72,12 +73,13 @@ pub enum Progress {
 
 #[derive(Default)]
 pub struct Checks {
-    /// The checks by the start of their firing. Only one is kept of those with the same finding for the same
-    /// integration.
+    /// What the recorded flushes and attempts found about the alert, keyed by the alert's start time. Equal findings
+    /// for the same integration are kept only once.
     by_start: BTreeMap<Time, Vec<Check>>,
-    /// The request records, keyed by the time, node and id of their decisions.
+    /// What the decision logs say about requests to receivers, keyed by the time, node and id of each log entry.
     requests: BTreeMap<(Time, Arc<str>, u64), Request>,
-    /// When a node that had started empty last delayed the alert to look for its peers, and the name of that node.
+    /// The last time at which a node delayed notifying the alert because it had started without state and was still
+    /// looking for its peers, and the name of that node.
     pub search: Option<(Time, Arc<str>)>,
 }
 
@@ -115,8 +117,8 @@ impl Checks {
         }
     }
 
-    /// Returns the requests from `since` on whose outcome no node has recorded, oldest first. The same request may
-    /// appear once for each node that saw it.
+    /// Returns the requests to receivers from `since` on whose outcome no node has recorded, oldest first. The same
+    /// request may appear once for each node that saw it.
     pub fn unanswered(&self, since: Time) -> Vec<&Request> {
         let mut open: Vec<&Request> = self.requests.values().filter(|request| request.at >= since).collect();
         open.retain(|seen| !matches!(seen.progress, Progress::Ended(_)));
@@ -125,7 +127,7 @@ impl Checks {
         open
     }
 
-    /// Returns the checks that belong to `firing`, oldest first.
+    /// Returns what the recorded flushes and attempts found about one `firing` of the alert, oldest first.
     pub fn of(&self, timeline: &AlertTimeline, firing: &Firing) -> Vec<&Check> {
         let starts =
             self.by_start.range(firing.start..).take_while(|(start, _)| timeline.firing_at(**start) == Some(firing));
@@ -151,8 +153,8 @@ impl Check {
             && self.group_key == other.group_key
     }
 
-    /// Whether this check should replace the similar `other`. The checks closest to the end of the firing say most: the
-    /// last one before it, and the first one after it.
+    /// Whether this finding about an alert should be kept instead of the equivalent `other`. The one closer to the
+    /// alert's resolution wins: the later one while the alert fired, and the earlier one once it had resolved.
     fn says_more_than(&self, other: &Check) -> bool {
         if self.saw_end() { self.at < other.at } else { self.at > other.at }
     }
@@ -186,7 +188,8 @@ impl Request {
         Some(Request { node: Arc::clone(node), target, at, status: alert.status, progress })
     }
 
-    /// Whether this record gives the outcome of the request `seen`. The two may be timed by different nodes' clocks.
+    /// Whether this record of a finished request to a receiver gives the outcome of `seen`, which was recorded as only
+    /// announced or in flight. The two may be timed by different nodes' clocks.
     fn explains(&self, seen: &Request) -> bool {
         let Progress::Ended(end) = self.progress else { return false };
         let begins_within = match (seen.progress, self.node == seen.node) {

@@ -16,7 +16,8 @@ use crate::{
     },
 };
 
-/// The words for what can cut an alert from a notification. The decision log does not say which of the two it was.
+/// The phrase that tells the user why an alert was cut from a notification. It names both possible limits, because the
+/// decision log does not say which one applied.
 pub const CUT_BY: &str = "max_alerts or the limit of its size";
 
 /// One line of a list of events or decisions, for `event.html`.
@@ -38,8 +39,8 @@ struct Run<'d> {
     count: u64,
 }
 
-/// Returns up to `limit` lines that describe `decisions` as they concern the alert `about`. `decisions` come from
-/// `found`, newest first.
+/// Returns up to `limit` lines that describe what the nodes decided about the alert `about`. `decisions` must be newest
+/// first, and come from `found`, the result of a query of the decision logs.
 pub fn events<'d>(
     cx: &Context<'_>,
     decisions: impl Iterator<Item = &'d Decision>,
@@ -70,7 +71,8 @@ pub fn events<'d>(
     runs(decisions, about, limit).into_iter().map(event).collect()
 }
 
-/// Groups `decisions` into up to `limit` runs, so that the retries of a delivery and the waits between them are folded.
+/// Merges the `decisions` of one delivery that have the same result for the alert `about`, so that retries and the
+/// waits between them do not each take a line. Returns up to `limit` merged entries.
 fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, limit: usize) -> Vec<Run<'d>> {
     let delivery =
         |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);

@@ -93,8 +93,8 @@ impl Explanation<'_> {
         vec![text]
     }
 
-    /// Returns what the "resolved" of an expired alert waits for, or `None` if it is not held. It is held while a node
-    /// may have missed a post of the alert.
+    /// If the "resolved" notification of an expired alert is being delayed, returns a text that says until when and
+    /// why. It is delayed while a node may have missed a post of the alert, which may therefore still fire.
     fn held(&self) -> Option<Html> {
         let time = &self.request.time;
         let end = self.alert.as_ref().filter(|alert| !alert.explicit)?.ends_at?;

@@ -39,14 +39,14 @@ pub struct Explanation<'s> {
     pub outcomes: &'s [FiringOutcome],
     /// Whether the alert is held: it has expired here, but may still fire because this node may have missed a post.
     pub is_held: bool,
-    /// Sentences on the limit that may have dropped the alert from the store. Empty if there is none.
+    /// Sentences that name a limit because of which the store may have dropped the alert. Empty if no limit applied.
     pub dropped: Vec<String>,
     pub alert: Option<Alert>,
     pub shown: Option<&'s ShownAlert>,
     /// The alert's groups, each with the status of its integrations.
     pub groups: Vec<(&'s Group, Vec<IntegrationStatus>)>,
     pub history: &'s MergedHistory,
-    /// The newest decisions of all nodes.
+    /// The newest entries about the alert in the decision logs of all nodes.
     pub found: &'s Page,
 }
 
@@ -55,7 +55,8 @@ pub struct Explanation<'s> {
 pub enum Got {
     /// It was notified, for the first time at this time.
     Notified(Time),
-    /// It got only notifications from which a limit had cut the alert.
+    /// The integration was notified of the group, but `max_alerts` or a size limit cut this alert from every
+    /// notification.
     Cut,
     Nothing,
 }
@@ -77,13 +78,13 @@ impl Explanation<'_> {
         self.last_firing().into_iter().flat_map(|firing| self.record.notifications(firing))
     }
 
-    /// Whether the current configuration was in force during all of the last firing.
+    /// Whether the current configuration was in force for the whole time that the alert last fired.
     pub fn had_this_config(&self) -> bool {
         self.last_firing().is_some_and(|firing| self.record.had_this_config(firing))
     }
 
-    /// Returns what `integration` has got of the current firing. The notification log says whether the alert counts as
-    /// notified, and the decision logs say whether a notification really included it.
+    /// Returns whether and when `integration` was notified of the alert's current firing. The notification log says
+    /// whether the alert counts as notified, and the decision logs say whether a notification really included it.
     pub fn got(&self, group: &Group, integration: &IntegrationStatus) -> Got {
         let Some(last) = integration.notified_firing() else { return Got::Nothing };
 

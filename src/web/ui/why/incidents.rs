@@ -71,7 +71,8 @@ impl Explanation<'_> {
             .find(|route| route.receiver == target.receiver && self.group_key(route) == *target.group_key)
     }
 
-    /// Returns the checks of `target` that saw the last firing as resolved.
+    /// Returns the recorded flushes and attempts for `target`, an integration of one group, that saw the alert as
+    /// resolved after it last fired.
     fn end_checks(&self, target: &Target) -> Vec<&Check> {
         let mut checks = self.last_checks();
         checks.retain(|check| {
@@ -82,8 +83,8 @@ impl Explanation<'_> {
         checks
     }
 
-    /// Whether a configuration change has moved the alert out of the group of `target` before that group saw it
-    /// resolve.
+    /// Whether a configuration reload moved the alert out of the aggregation group that `target` names, before a flush
+    /// of that group saw the alert resolve.
     fn is_moved_by_reload(&self, target: &Target) -> bool {
         self.route_of(target).is_none() && self.end_checks(target).is_empty()
     }
@@ -186,7 +187,8 @@ impl Explanation<'_> {
         })
     }
 
-    /// Whether all firing alerts of the group are muted, and a receiver still has one of them as firing.
+    /// Whether all firing alerts of `group` are silenced or inhibited, and at least one of them was last notified as
+    /// firing. Acknowledgements do not count as silences here.
     fn has_only_muted_firings(&self, group: &GroupSnapshot) -> bool {
         let now = self.request.time.now;
         let inhibitor = self.dispatcher.inhibitor();
@@ -280,8 +282,8 @@ impl Explanation<'_> {
     }
 }
 
-/// Returns the notification that was sent in place of the unanswered `request`, if any. The `messages` of each target
-/// must be sorted by time.
+/// Returns the notification that probably repeated `request`, a request to a receiver whose outcome no node has
+/// recorded. The `messages` of each integration and group must be sorted by time.
 fn sent_again<'n>(request: &Request, messages: &[&'n Notified]) -> Option<&'n Notified> {
     let follows = |sent: &&Notified| *sent.target == request.target && request.at - sent.at <= NETWORK_DELAY;
     let next = messages.iter().copied().find(follows)?;

@@ -62,7 +62,7 @@ use crate::{
 /// The maximum number of decisions on one page.
 const DECISIONS_MAX: usize = 100;
 const EVENTS_MAX: usize = 50;
-/// The maximum number of events if the request has the parameter `since`.
+/// The maximum number of events in an alert's history that the Why page lists if the URL asks for all `since` a time.
 const PERIOD_EVENTS_MAX: usize = 5_000;
 
 #[derive(Template)]
@@ -93,7 +93,7 @@ struct WhyPage {
     annotations: Vec<(Html, Html)>,
 }
 
-/// A button beside the verdict. The first one is highlighted.
+/// A button beside the summary at the top of the Why page. The first button is highlighted.
 struct Action {
     text: String,
     href: String,
@@ -212,8 +212,8 @@ fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, history: &MergedHistory) -> 
     cx.not_found(&texts.concat().join(" "))
 }
 
-/// Reads the merged history and the [`Checks`] of one alert in a single pass through the logs. `query` must name that
-/// alert's fingerprint.
+/// Reads the decision logs of all nodes once, and returns both the history of one alert and what each recorded flush or
+/// attempt found about it. `query` must name that alert's fingerprint.
 async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, now: Time) -> (MergedHistory, Checks) {
     let mut checks = Checks::default();
     let history = MergedHistory::read_with(decisions, permit, query, now, |decision| {
@@ -226,8 +226,8 @@ async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, 
     (history, checks)
 }
 
-/// Returns the pending deliveries of the groups that contain `alert`, each with the time since which it is due. See
-/// [`Record::under_way`].
+/// Returns the integrations that have an unfinished delivery for a group that contains `alert`, each with the time
+/// since which the notification has been outstanding.
 fn under_way(dispatcher: &Dispatcher, alert: Fingerprint, now: Time) -> Vec<(Addressee, Time)> {
     let mut groups = dispatcher.group_snapshots(now);
     groups.retain(|group| group.entries.iter().any(|entry| entry.fingerprint() == alert));
@@ -262,7 +262,7 @@ fn requested_events(explanation: &Explanation<'_>) -> (Vec<Line>, Option<Time>) 
     (events, older.filter(|at| Some(*at) >= since))
 }
 
-/// The labels beside the alert's name.
+/// Renders the labels that best identify an alert, such as its pod, for display beside its name.
 fn identity(labels: &Labels) -> Html {
     let shown = main_labels(labels).into_iter().map(|(name, value)| Html::of(html::label(name, &cut(value, 60))));
 

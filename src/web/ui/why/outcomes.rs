@@ -65,7 +65,8 @@ impl Addressee {
     }
 }
 
-/// Adds the current firing of `alert` to `history`, or updates its end, since no flush may have recorded that yet.
+/// Adds the current firing of `alert` to `history`, or updates its end, because no flush may have recorded it yet.
+/// `is_over` says whether the alert has stopped firing.
 pub fn add_present(history: &mut MergedHistory, alert: &Alert, is_over: bool) {
     let timeline = history.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
         labels: alert.labels.clone(),
@@ -94,8 +95,8 @@ pub struct Record<'a> {
     pub routes: &'a [Arc<Route>],
     /// When this node accepted the alert's last firing. `None` if the store no longer has the alert.
     pub accepted_at: Option<Time>,
-    /// The pending deliveries of the alert's groups, each with the time since which it is due. The decision log has a
-    /// delivery only once an attempt has ended.
+    /// The unfinished deliveries of the alert's groups, each with the time since which it has been outstanding. They
+    /// are needed because the decision log records a delivery only once an attempt has ended.
     pub under_way: Vec<(Addressee, Time)>,
 }
 
@@ -170,9 +171,9 @@ impl Record<'_> {
         all
     }
 
-    /// Whether `to` gets an outcome of its own for `firing`. The log does not say which integrations a receiver had
-    /// while it was muted as a whole. The receiver then stands in for integrations that were seen only after the end,
-    /// which may have been added after the firing.
+    /// Whether the outcomes of `firing` list `to`, a whole receiver or one of its integrations, separately. While a
+    /// receiver is muted as a whole, the log does not name its integrations. An integration that appears only after the
+    /// alert resolved may have been added since, so the receiver is listed in its place.
     fn needs_own_outcome(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
         let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
         let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
@@ -235,8 +236,9 @@ impl Record<'_> {
         })
     }
 
-    /// Returns when an earlier firing was notified to `to`, if the receiver still had that one as firing: it was the
-    /// group's last notification, and no resolution was logged either.
+    /// Returns when `to` was notified of an earlier firing of the alert, if it still regarded that one as open when
+    /// `firing` began. That is so if the group's last notification reported firing alerts, and no resolution was logged
+    /// since.
     fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
         let is_earlier =
             |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
@@ -249,8 +251,9 @@ impl Record<'_> {
         (!last.firing.is_empty() && last.cut.is_empty() && !is_noted).then_some(last.at)
     }
 
-    /// Returns since when a notification to `to` had been due, as of the first check after the firing ended. Without
-    /// such a check, the pending delivery is used.
+    /// Returns since when a notification to `to` had been outstanding when the alert resolved. That is read from the
+    /// first recorded flush or attempt in `checks` that saw it resolved, or else from the delivery that is still
+    /// unfinished.
     fn busy_since(&self, to: &Addressee, checks: &[&Check]) -> Option<Time> {
         match checks.iter().find(|check| check.saw_end()).map(|check| &check.found) {
             Some(Found::Ended { due_since }) => *due_since,
@@ -259,7 +262,8 @@ impl Record<'_> {
         }
     }
 
-    /// Returns the best available reason why `firing` was not notified, when no check has found a cause.
+    /// Returns the best available reason why `to` was not notified of `firing`, which ended at `end`. It is the
+    /// fallback for when no recorded flush or attempt shows a cause.
     fn unchecked(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
         if !self.cx.decisions().is_on() {
             return html!("this node keeps no record");
@@ -289,9 +293,9 @@ impl Record<'_> {
         }
     }
 
-    /// Returns `group_wait` and `group_interval` if they explain why no flush saw `firing`. That requires that they
-    /// were in force, that the firing was short enough, and that the history is complete. Which of the two timers ran
-    /// is not recorded.
+    /// Returns the route's `group_wait` and `group_interval` if the alert resolved too quickly for any flush to see
+    /// `firing`. Returns `None` if other values may have applied then, or if the history is incomplete. Both are
+    /// returned because the log does not say which timer ran.
     fn timers(&self, firing: &Firing, end: Time, to: &Addressee) -> Option<(TimeDelta, TimeDelta)> {
         let routes = self.routes.iter().filter(|route| route.receiver == to.receiver);
         let mut timers = routes.map(|route| (delta(route.group_wait), delta(route.group_interval)));

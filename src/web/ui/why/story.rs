@@ -90,8 +90,8 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     }
 }
 
-/// Returns the words for what `failure` has kept from the receiver: the firing of `alert`, or its "resolved". Returns
-/// `None` if the receiver has the firing and no "resolved" was due.
+/// Returns a phrase for what the receiver has missed through `failure`: the notification that `alert` fires, or that it
+/// has resolved. Returns `None` if the receiver already knew of the alert and was owed no "resolved".
 pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
     if !failure.delivered_before.contains(&alert) {
         return Some("not delivered");

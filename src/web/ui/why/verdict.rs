@@ -41,7 +41,8 @@ impl Explanation<'_> {
         verdict
     }
 
-    /// Adds the remarks that apply to any verdict, such as shortened texts and duplicates.
+    /// Adds to `verdict`, the summary at the top of the Why page, the remarks that apply whatever the outcome, such as
+    /// on shortened or duplicate notifications.
     pub(super) fn add_remarks(&self, verdict: &mut Verdict) {
         verdict.texts.extend(self.shortened());
         verdict.texts.extend(
@@ -54,7 +55,8 @@ impl Explanation<'_> {
         verdict.texts.retain(|text| !text.is_empty());
     }
 
-    /// Returns a sentence for each integration that was notified of this firing only in shortened texts.
+    /// Returns a warning for each integration whose notifications of this firing all had their text shortened, and so
+    /// may not have named the alert.
     fn shortened(&self) -> Vec<Html> {
         let notifications = || self.last_notifications().filter(|sent| sent.cut.is_empty());
         let mut targets: BTreeMap<_, _> =
@@ -109,8 +111,8 @@ impl Explanation<'_> {
         notifications.collect()
     }
 
-    /// Formats `notifications` by minute, as in `at 02:40: pager, chat; at 02:49: second`. The steps and the events
-    /// show the seconds. Returns `None` if there are none.
+    /// Lists who was notified when, grouped by minute, as in `at 02:40: pager, chat; at 02:49: second`. Other parts of
+    /// the page show the seconds. Returns `None` if `notifications` is empty.
     fn times(&self, notifications: impl IntoIterator<Item = (Addressee, Time)>) -> Option<Html> {
         let mut by_minute: BTreeMap<i64, (Time, Vec<Addressee>)> = BTreeMap::new();
         for (to, at) in notifications {
@@ -127,7 +129,8 @@ impl Explanation<'_> {
         (!parts.is_empty()).then(|| join(parts, "; "))
     }
 
-    /// Lists each receiver in `all` once. Its integrations are named only if `all` lacks some of them.
+    /// Lists the receivers of the integrations in `all`, each once. If `all` has only some of a receiver's
+    /// integrations, those are named in brackets.
     fn receivers_among(&self, all: &[Addressee]) -> Html {
         let config = self.cx.config;
         let name = |to: &Addressee| {
@@ -325,8 +328,8 @@ fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<Html> {
     (!names.is_empty()).then(|| listing(names.into_iter()))
 }
 
-/// Returns the delivery of `integration` if an attempt has failed. Its error is prefixed with a name that distinguishes
-/// it from `all` other integrations of its receiver.
+/// Returns the status of the delivery of `group` to `integration`, if an attempt has failed. The error is prefixed with
+/// the integration's kind, and with its index if `all`, the receiver's integrations, has several of that kind.
 fn named_failure(group: &Group, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> Option<DeliveryStatus> {
     let IntegrationStatus { kind, index, .. } = *integration;
     let delivery = group.failed_delivery(kind, index)?;

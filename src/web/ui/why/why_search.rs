@@ -59,7 +59,7 @@ struct SearchPage<'r> {
     /// The number of alerts with each outcome, and the URL that shows only those.
     totals: Vec<(String, String)>,
     rows: Vec<Row>,
-    /// The stored alerts that match the search but have no recorded decision.
+    /// The alerts in the store that match the search, but do not appear in the decision logs.
     firing: Vec<Subject>,
     /// The URL and text of the link to the next page.
     next: Option<(String, String)>,
@@ -271,8 +271,8 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: 
     }
 }
 
-/// Returns the matching alerts that are not among `findings`. Such an alert still waits for its first flush, has no
-/// integration, or matches by an annotation, which the decision log lacks.
+/// Returns the alerts that match `search` but are not among `findings`, the results from the decision logs. Such an
+/// alert still waits for its first flush, has no integration, or matches by an annotation, which those logs lack.
 fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &[Finding<'_>]) -> Vec<Subject> {
     let filter = &search.filter;
     let mut seen: HashSet<Fingerprint> = findings.iter().map(|finding| finding.fingerprint).collect();

@@ -8,11 +8,12 @@ use crate::{
     state::silence::{END_KEPT_FOR, Window},
 };
 
-/// The maximum number of notifications that are simulated before skipping to the time of interest. It also limits the
-/// steps of the search for one notification.
+/// The maximum number of notifications that the forecast simulates one by one, before it skips ahead to the time that
+/// it was asked about. It also limits the steps of the search for each notification.
 const STEPS_MAX: usize = 200;
 
-/// An alert in the simulation: either firing and not inhibited, or resolved with that notification still due.
+/// An alert of the group whose flushes are simulated. It either fires and is not inhibited, or it has resolved and the
+/// receiver has not been told yet.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
     /// Whether the forecast is about this alert. Other alerts only shift the times of the group's repeats.
@@ -113,8 +114,9 @@ impl Flushes<'_> {
     }
 }
 
-/// Returns the earliest end of the members' silences if a notification at `at` has to wait for it, and otherwise
-/// `None`. It waits if it has only silenced resolutions, and would close the incident of an alert that still fires.
+/// Returns until when a notification at `at` is postponed, or `None` if it is not. It is postponed if it would report
+/// only silenced, resolved alerts while an alert that was notified still fires, because the receiver would close the
+/// incident. It then waits until the silences of one of `members` end.
 fn resolved_deferred_until(members: &[Member], at: Time) -> Option<Time> {
     let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
     let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
@@ -144,8 +146,8 @@ impl Member {
         self.blocked_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
-    /// Whether the member is due at `at`. It is due if the last notification did not include it, or if a silence that
-    /// lasted at least `least` has ended since.
+    /// Whether this alert causes a notification at `at` without waiting for `repeat_interval`. It does if the last
+    /// notification did not include it, or if a silence on it has ended since and had lasted at least `least`.
     fn is_due_at(&self, at: Time, least: TimeDelta) -> bool {
         let Some(notified) = self.notified else { return true };
         self.silences.iter().any(|&Window { starts_at, ends_at }| {

@@ -39,12 +39,13 @@ const OTHERS_MAX: usize = 256;
 /// The maximum number of days of time intervals, and of windows of a repeated silence, that are searched.
 const DAYS_MAX: usize = 35;
 
-/// The work budget of one request. Testing one point in time costs 1, and looking up an alert or a silence costs
-/// [`LOOKUP_WORK`].
+/// The limit on the computation that forecasts may do for one HTTP request. Testing one point in time counts as 1, and
+/// looking up an alert or a silence as [`LOOKUP_WORK`].
 const WORK_MAX: usize = 2_000_000;
 const LOOKUP_WORK: usize = 10;
 
-/// Forecasts notifications for one request, within a work budget and with caches.
+/// Predicts when receivers will next be notified of given alerts. It serves one HTTP request, caches its lookups, and
+/// limits its total computation.
 pub struct Forecast<'a> {
     cx: &'a Context<'a>,
     dispatcher: &'a Dispatcher,
@@ -77,8 +78,8 @@ impl<'a> Forecast<'a> {
         Forecast { ended: ids.into_iter().collect(), ..self }
     }
 
-    /// Makes the forecast assume a new silence on the alerts in question, with the window `first` and an optional
-    /// repetition `schedule`.
+    /// Makes the forecast assume that an unsaved silence covers the alerts that it is asked about. The silence applies
+    /// during `first`, and then repeats by `schedule` if one is given.
     pub fn with_draft(self, first: Window, schedule: Option<Schedule>) -> Self {
         Forecast { draft: series(first, schedule), ..self }
     }
@@ -89,8 +90,9 @@ impl<'a> Forecast<'a> {
         self.text_for(alerts, from, |_| true)
     }
 
-    /// Like [`Self::text`], for alerts whose silences end now. The alerts that stay `suppressed` are only counted,
-    /// unless none is `active`, because their later times would hide when the others are notified.
+    /// Returns a sentence on when receivers are notified if silences end now. `active` are the alerts that this
+    /// releases, and `suppressed` those that something else still suppresses. The latter are only counted, so that
+    /// their later times do not hide the earlier ones; they are forecast only if `active` is empty.
     pub fn text_after_end(&self, active: &[&ShownAlert], suppressed: &[&ShownAlert]) -> Html {
         let now = self.cx.request.time.now;
         let held = format!("{} suppressed by something else.", count(suppressed.len(), "alert stays", "alerts stay"));
@@ -148,7 +150,7 @@ impl<'a> Forecast<'a> {
         html!("If nothing else changes, {}.", listing(parts))
     }
 
-    /// Charges `work` to the request's budget, and returns whether the total is still within [`WORK_MAX`].
+    /// Adds `work` to the computation done so far, and returns whether the total is still within [`WORK_MAX`].
     fn spend(&self, work: usize) -> bool {
         self.work.set(self.work.get().saturating_add(work));
         self.work.get() <= WORK_MAX
@@ -266,7 +268,8 @@ impl<'a> Forecast<'a> {
     }
 }
 
-/// Returns the words before and after the time in a receiver's forecast.
+/// Returns the words before and after the time in a sentence such as "pager is notified at 14:00". `next` is the
+/// predicted notification, or `None` if none is expected.
 fn wording(cx: &Context<'_>, next: Option<Notification>, receiver_fails: bool) -> (&'static str, &'static str) {
     let Some(next) = next else {
         return (
