@@ -14,7 +14,8 @@ const PASSTHROUGH_COMMAND: &str = "migrate";
 pub struct ArgScanner<'t> {
     tree: &'t clap::Command,
     pub command: &'t clap::Command,
-    /// The last command that the user typed. Unlike `command`, it is never an implicit default subcommand.
+    /// The last subcommand that the user really typed. A default subcommand that the scanner has inserted, such as
+    /// `query` after `alert`, does not count.
     typed: &'t clap::Command,
     /// The rewritten arguments so far, with default subcommands inserted.
     words: Vec<String>,
@@ -27,7 +28,7 @@ pub struct ArgScanner<'t> {
     pub open_flag: Option<&'t clap::Arg>,
     /// `open_flag` as the user typed it, for error messages.
     open_flag_text: String,
-    /// The message for the first error found. Later errors are dropped.
+    /// The error message for the first mistake in the command line. Later mistakes are not reported.
     mistake: Option<String>,
     /// What to suggest to the user if the first mistake is an unknown flag.
     flag_hint: Option<String>,
@@ -90,7 +91,8 @@ impl<'t> ArgScanner<'t> {
         scanner
     }
 
-    /// Sets `typed` to the command named by `words`, the arguments after `help`.
+    /// Finds the command that `help silence add` or the like asks about, and stores it in `self.typed`. `words` are the
+    /// arguments after `help`.
     fn follow_topic(&mut self, words: &[String]) {
         self.typed = self.tree;
         for word in words.iter().filter(|word| *word != "help") {
@@ -136,8 +138,8 @@ impl<'t> ArgScanner<'t> {
         self.command.get_arguments().find(|arg| fits(arg))
     }
 
-    /// Calls `find` for the current command, and then enters one default subcommand after another until `find` returns
-    /// `Some`.
+    /// Calls `find` for the current command. While that returns `None`, enters the default subcommand (such as `query`
+    /// below `alert`) and tries again.
     fn find_or_descend<T>(&mut self, find: impl Fn(&Self) -> Option<T>) -> Option<T> {
         loop {
             if let Some(found) = find(self) {

@@ -141,8 +141,8 @@ impl CtlError {
 
 const DURATIONS: &str = "`--duration` takes whole numbers with units, the largest first, such as 90m, 1h30m or 2d.";
 
-/// Returns the hint for an invalid silence duration. Other flags accept `1.5h` and `30m1h`, so for a `text` like these
-/// the hint suggests the valid spelling.
+/// Returns the hint for `text`, an invalid `--duration` of a silence. Spellings such as `1.5h` and `30m1h` are valid
+/// for other flags but not here, so for them the hint shows how to write the same duration.
 fn duration_hint(text: &str) -> String {
     let meant = parse_flag_duration(text).ok().and_then(|meant| meant.to_std().ok());
     match meant.filter(|meant| meant.as_secs() > 0) {

@@ -96,8 +96,8 @@ pub struct Silence {
     pub updated_at: Timestamp,
     #[serde(default)]
     pub created_by: String,
-    /// The user who last changed the silence; `update` says what the change was. Only Carillon sends these two fields,
-    /// and only if it knows the user's name.
+    /// The user who last changed the silence. Only Carillon sends this field, together with `update`, which describes
+    /// the change, and only if it knows the user's name.
     pub updated_by: Option<String>,
     pub update: Option<String>,
     #[serde(default)]
@@ -143,7 +143,8 @@ pub struct Status {
 pub struct StatusConfig {
     #[serde(default)]
     pub original: String,
-    /// The ids of the routes with an empty `group_by`, which `original` does not show. Only Carillon sends this field.
+    /// The ids of the routes with an explicitly empty `group_by`, which the configuration's text in `original` does not
+    /// show. Only Carillon sends this field.
     #[serde(default, rename = "ungroupedRoutes")]
     pub ungrouped_routes: Vec<String>,
     /// The parts of the configuration files that the server ignores. Only Carillon sends this field.
@@ -186,7 +187,7 @@ pub struct Peer {
     pub address: String,
 }
 
-/// The result of a receiver test.
+/// The server's response to `receiver test`, which says how the test notification fared at each integration.
 #[derive(Clone, Debug, Deserialize)]
 pub struct TestReport {
     pub attempts: Vec<TestAttempt>,

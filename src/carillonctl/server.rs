@@ -30,9 +30,11 @@ use crate::{
 
 /// The maximum size of a response in bytes. It is larger than any useful list of alerts or silences.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
-/// The maximum size of a response, in bytes, to a request that is only made for a hint.
+/// The maximum size in bytes of a response that is fetched only to give the user a hint, such as that a new silence
+/// matches no alert.
 const HINT_BYTES_MAX: usize = 2 << 20;
-/// The time limit for all requests that are only made for a hint.
+/// The total time limit for requests that are made only to give the user a hint, such as that a new silence matches no
+/// alert.
 const HINT_TIME: Duration = Duration::from_secs(2);
 /// The maximum number of bytes of an error response's body that are shown.
 const SHOWN_BYTES_MAX: usize = 2000;
@@ -42,7 +44,8 @@ struct Operation {
     method: Method,
     path: &'static str,
     name: &'static str,
-    /// The error statuses that amtool knows for this operation: the code, its name, and whether amtool prints the body.
+    /// The error statuses that amtool knows for this API operation, so that its messages can be reproduced: the HTTP
+    /// code, amtool's name for it, and whether amtool prints the body.
     known: &'static [(u16, &'static str, bool)],
 }
 
@@ -173,14 +176,15 @@ impl Server {
         })
     }
 
-    /// Returns this client with tight limits on time and response size, so that fetching a hint does not delay a
-    /// script.
+    /// Returns this client with tight limits on time and response size. It is for optional requests that only serve a
+    /// hint to the user, and must not delay a script.
     pub fn for_hints(self) -> Self {
         let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
         Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }
     }
 
-    /// Moves the deadline to `limit` from now. Long-running commands call this before each batch of requests.
+    /// Sets the deadline that all requests of this client share to `limit` from now. Long-running commands call this
+    /// before each batch of requests.
     pub fn reset_deadline(&mut self, limit: Duration) {
         self.deadline = self.clock.monotonic() + limit;
     }

@@ -296,7 +296,7 @@ impl Progress {
         Progress { what, all, done: 0, clock: clock.clone(), next, line }
     }
 
-    /// Counts one more finished item, and updates the progress line if that is due.
+    /// Counts one more finished item, and redraws the progress line unless it was drawn less than `PROGRESS_STEP` ago.
     pub fn step(&mut self) {
         self.done += 1;
 

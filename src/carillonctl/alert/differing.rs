@@ -8,9 +8,10 @@ use crate::carillonctl::model::Alert;
 /// A label's name and value.
 pub type Label<'a> = (&'a str, &'a str);
 
-/// The labels that have table columns of their own, and so are left out here.
+/// The labels that have columns of their own in the table of alerts, and so are left out of its column of labels.
 const IN_COLUMNS: [&str; 2] = ["alertname", "severity"];
-/// The minimum number of labels per row. A row with fewer is filled up with the alert's rarest labels.
+/// The minimum number of labels to show for an alert. If fewer labels distinguish it from the other listed alerts, its
+/// rarest labels are added.
 const LABELS_MIN: usize = 2;
 
 /// Counts how often each label occurs, in the whole list and among the alerts of each alertname.

@@ -22,7 +22,7 @@ const INDENT: usize = 4;
 const LABELS_WIDTH_MIN: usize = 45;
 const SUMMARY_WIDTH_MIN: usize = 24;
 
-/// The display options of the list.
+/// What the list of alerts needs for its layout: the terminal's width, the colours, and how to show start times.
 pub struct View<'v> {
     pub columns: usize,
     pub now: Time,
@@ -73,7 +73,8 @@ pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Returns the footer: the `shared` labels, and a pointer to `-o extended` unless all labels are shown.
+/// Returns the lines below the list of alerts: the `shared` labels, which all alerts have, and unless `shows_all` a
+/// remark that `-o extended` shows all labels.
 fn foot(shared: &[Label<'_>], shows_all: bool, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     if !shared.is_empty() {
@@ -189,8 +190,8 @@ impl Widths {
     }
 }
 
-/// Pads `text`, which is `used` columns wide, to `available` columns, and appends the gap. A column of width 0 gives an
-/// empty string.
+/// Pads `text`, which is `used` characters wide, to the `available` width of its table column, and appends the space
+/// between columns. Returns an empty string if `available` is 0.
 fn padded(text: &str, used: usize, available: usize) -> String {
     if available == 0 {
         return String::new();

@@ -52,8 +52,8 @@ fn hours(path: &str, places: &[Place]) -> String {
     }
 }
 
-/// Returns the first key of the faulty block that the message of `fault` mentions. This gives an error such as "at most
-/// one of a & b" a more precise line than that of its block.
+/// Returns the first key of the invalid YAML block that the error message of `fault` mentions. An error such as "at
+/// most one of a & b" can then point to the line of that key instead of the block's first line.
 fn named_key<'p>(fault: &Fault, places: &'p [Place]) -> Option<&'p Place> {
     places.iter().find(|place| {
         let key = place.path.strip_prefix(&fault.path).and_then(|rest| rest.strip_prefix('.'));

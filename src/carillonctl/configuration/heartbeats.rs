@@ -7,12 +7,12 @@ use crate::{
     go::yaml::emit,
 };
 
-/// Words that mark a heartbeat in a name or URL, written without punctuation. The last three belong to services that
-/// monitor heartbeats.
+/// Words in a name or URL that suggest a heartbeat, an always firing alert such as `Watchdog`. They are written without
+/// punctuation. The last three belong to services that monitor heartbeats.
 const WORDS: [&str; 8] =
     ["watchdog", "heartbeat", "deadman", "snitch", "alwaysfiring", "healthchecks", "hcping", "nosnch"];
-/// The longest `repeat_interval` at which a route from one alertname to a webhook counts as a heartbeat, whatever its
-/// names.
+/// The longest `repeat_interval` that by itself suggests a heartbeat (an always firing alert such as `Watchdog`). It
+/// applies to a route that sends one alertname to a webhook, whatever the alert and the receiver are called.
 const REPEAT_MAX: Duration = Duration::from_secs(300);
 
 fn has_word(text: &str) -> bool {

@@ -17,10 +17,11 @@ use crate::{
     template::Templates,
 };
 
-/// Placeholder values that are tried in turn where a server shows `$(NAME)`, and that text is not valid for the key.
+/// Dummy values for parsing the configuration that a server shows. The server shows an environment variable as
+/// `$(NAME)`, which is not valid for every key, so these values are tried in its place, in turn.
 const STAND_INS: [&str; 5] = ["http://host/", "host:25", "1", "1s", "null"];
 
-/// Loads `path` together with the file of `--config.extra-file`. See [`file()`].
+/// Loads the configuration at `path` together with the file of `--config.extra-file`. See [`file()`].
 pub fn load(path: &Path, context: &Context) -> Result<Loaded, CtlError> {
     file(path, context.globals.extra_file.as_deref(), context)
 }
@@ -77,8 +78,8 @@ pub fn template_places(places: &[Place]) -> HashMap<&str, &Place> {
     places.iter().filter(|place| place.path.starts_with("templates[")).map(|place| (&*place.path, place)).collect()
 }
 
-/// Applies `--template.dir` to the template patterns of `loaded`, and returns a note for each pattern that matches no
-/// file.
+/// Redirects the template patterns of `loaded` to the local directories given by `--template.dir`. Returns a note for
+/// each pattern that matches no file.
 pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
     let patterns = template_places(places);
     let mut notes = Vec::new();
@@ -103,9 +104,9 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
     notes
 }
 
-/// Rewrites `pattern` for one `--template.dir` value `dir`, which is `DIRECTORY` or `FROM=DIRECTORY`: the prefix `FROM`
-/// becomes `DIRECTORY`. `FROM` defaults to the pattern's directory, up to the first wildcard. Returns `None` if
-/// `pattern` is not below `FROM`.
+/// Redirects a template `pattern` to a local directory. `dir` is a value of `--template.dir`, `[FROM=]DIRECTORY`, and
+/// the pattern's prefix `FROM` becomes `DIRECTORY`. `FROM` defaults to the pattern's directory, up to the first
+/// wildcard. Returns `None` if `pattern` is not below `FROM`.
 fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
     let folder = pattern.ancestors().skip(1).find(|above| !above.to_string_lossy().contains(['*', '?', '[']))?;
     let (from, to) = dir.split_once('=').map_or((folder, dir), |(from, to)| (Path::new(from), to));
@@ -135,8 +136,8 @@ pub fn of_status(status: &StatusConfig, context: &Context) -> Result<Loaded, Ctl
     Ok(loaded)
 }
 
-/// Parses `text`, and replaces invalid `$(NAME)` values by one of [`STAND_INS`] after another until it is valid. This
-/// relies on the server writing each key on a line of its own.
+/// Parses `text`, the configuration that a server shows. Where a hidden variable `$(NAME)` is not a valid value, tries
+/// the dummy values of [`STAND_INS`] instead. This relies on the server writing each key on a line of its own.
 fn with_stand_ins(text: &str, options: &LoadOptions) -> Result<Loaded, ConfigError> {
     let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
     let mut hidden = places(text);

@@ -36,7 +36,8 @@ const SAME: &str = "as in Alertmanager";
 /// firing alert at every second evaluation, so all alerts arrive within this time.
 const START_DELAY: Duration = Duration::from_secs(120);
 
-/// The name of a flag, and the note to print for it. A note that begins with [`SAME`] is shown as "ok".
+/// What `migrate` says about certain flags of Alertmanager: the flag's name, and how Carillon treats it. A text that
+/// begins with [`SAME`] is shown as "ok".
 const FLAG_NOTES: [(&str, &str); 18] = [
     ("web.ui-path", "without effect: the web UI is part of the program"),
     ("auto-gomemlimit", "without effect: there is no garbage collector"),
@@ -314,8 +315,9 @@ impl Report {
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 
-    /// Adds a note that `--dispatch.start-delay` keeps inhibited alerts from being notified at the first start. The
-    /// conclusion advises the flag only for a node with peers, because on a single node it delays all notifications.
+    /// Adds a note that recommends `--dispatch.start-delay` for the first start, when an inhibited alert may arrive
+    /// before its source and be notified. The report's final advice repeats the flag only if the node has peers,
+    /// because without peers it delays all notifications.
     fn start_delay(&mut self, options: &Options) {
         let given = options.flags.iter().find(|flag| flag.name == "dispatch.start-delay" && !flag.is_default);
         let instead = given.map(|flag| format!(" instead of {}", flag.value)).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! An error or a warning about a file, with its line and key.
 
-/// An error or warning about a file.
+/// An error or warning about a configuration or test file, with its location and advice on how to fix it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Note {
     /// The category of a warning, which `--ignore` can name. `None` for errors, and for notes that cannot be ignored.

@@ -82,9 +82,9 @@ fn test_labels(root: &Arc<Route>, labels: &Labels, args: &RoutesTestArgs, out: &
     Err(CtlError::AlreadyPrinted)
 }
 
-/// Warns if `labels` are those of a `NotificationUndelivered` alert that Carillon would never raise, and fails with
-/// `--verify.receivers`. Routing alone would accept such an alert even if its `receiver` label names no existing
-/// receiver.
+/// Warns if the tested `labels` describe a `NotificationUndelivered` alert that Carillon would never raise, for example
+/// because its `receiver` label names no existing receiver. Routing alone would not reveal that. With
+/// `--verify.receivers`, this is an error.
 fn check_watch(config: &Config, labels: &Labels, args: &RoutesTestArgs) -> Result<(), CtlError> {
     if !is_undelivered_alarm(labels) || is_watched(config, labels) {
         return Ok(());

@@ -55,12 +55,13 @@ pub struct Node {
     /// The secret files that the node cannot use. `None` if the node is not known to check them, as with an older
     /// release.
     pub unusable_files: Option<Vec<String>>,
-    /// The metric labels of the integrations whose notifications are failing now.
+    /// The integrations whose notifications are failing now, each as the label set of its series in the node's metrics.
     pub failing: Vec<String>,
-    /// The metric labels of the integrations that have sent a degraded message since the node's start, such as one with
-    /// a substitute for a failed template.
+    /// The integrations that have sent a degraded message since the node's start, such as one with a substitute for a
+    /// failed template. Each is given as the label set of its series in the node's metrics.
     pub degraded: Vec<String>,
-    /// The results of the test notification. Empty without `--receiver`.
+    /// The result, for each integration, of the test notification that `cluster doctor --receiver` had this node send.
+    /// Empty without that flag.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub deliveries: Vec<Delivery>,
     /// All cluster members that the node knows, including itself.

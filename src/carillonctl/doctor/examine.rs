@@ -22,7 +22,8 @@ pub(in crate::carillonctl) struct Problem {
     pub advice: String,
 }
 
-/// Returns all problems, in the order in which they should be solved.
+/// Returns the cluster's problems that the nodes' responses `asked` reveal, in the order in which they should be
+/// solved.
 pub(in crate::carillonctl) fn problems(asked: &[NodeResponse]) -> Vec<Problem> {
     let mut found = Problems::default();
     found.unreachable(asked);

@@ -90,8 +90,8 @@ async fn deliver(server: &Server, receiver: &str, node: &str) -> Vec<Delivery> {
     deliveries.into_values().collect()
 }
 
-/// Records in `deliveries` the error or degradation of each integration's last attempt. An earlier error is not
-/// overwritten.
+/// Copies the outcome of each integration's last attempt at a test notification into `deliveries`: its error, or how
+/// the message was degraded. An error that is already in `deliveries` is kept.
 fn note_errors(attempts: Vec<TestAttempt>, deliveries: &mut BTreeMap<String, Delivery>) {
     let last: BTreeMap<_, _> =
         attempts.into_iter().map(|each| (format!("{}[{}]", each.integration, each.index), each)).collect();

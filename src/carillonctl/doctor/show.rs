@@ -106,8 +106,8 @@ fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &m
     Ok(())
 }
 
-/// The generated node names (ULIDs and UUIDs), each with a short form. The short form keeps the end of the name,
-/// because a ULID begins with the time.
+/// Abbreviations for generated node names (ULIDs and UUIDs), as pairs of the full and the short name. The short name
+/// keeps the end, because ULIDs begin with a timestamp and so begin alike.
 struct Names<'a>(Vec<(&'a str, String)>);
 
 impl<'a> Names<'a> {
@@ -240,7 +240,8 @@ fn pairs(nodes: &[&Node]) -> String {
     table.text()
 }
 
-/// Returns the names of the members that run `program`, according to themselves or to a Carillon node.
+/// Returns the names of the cluster members that run `program` (`carillon` or `alertmanager`), as reported by the
+/// member itself or by a Carillon node among `nodes`.
 fn running<'a>(program: &str, nodes: &[&'a Node]) -> Vec<&'a str> {
     let mut names = BTreeSet::new();
     for node in nodes {

@@ -1,5 +1,5 @@
-//! The main loop of a drill. It checks the nodes, and then runs the script's steps while it handles responses from the
-//! nodes, notifications at the webhook, and signals.
+//! The main loop of `cluster drill`, a failover test. It checks the nodes' configurations, and then posts test alerts
+//! every second while it handles the nodes' responses, their notifications to the drill's webhook, and signals.
 
 use std::{collections::BTreeMap, io, time::Duration};
 
@@ -22,8 +22,8 @@ use super::{
 };
 use crate::carillonctl::error::{CtlError, ServerError};
 
-/// The longest stall of the drill's own process that is tolerated, unless half of `--max-delay` is longer. After a
-/// longer stall, the measured delays mean nothing.
+/// The longest tolerated stall of the drill's own process, since a stall distorts the notification delays that the
+/// drill measures. If half of `--max-delay` is longer, that is the limit instead.
 const OWN_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 pub struct Drill<'a> {
@@ -37,10 +37,11 @@ pub struct Drill<'a> {
     pub troubles: Troubles,
 }
 
-/// The errors seen so far that may prevent a verdict.
+/// The errors so far that may keep the drill from judging whether the cluster has passed.
 #[derive(Default)]
 pub struct Troubles {
-    /// The reason why the drill was aborted. Once it is set, there is no verdict, whatever arrives later.
+    /// Why the drill was aborted. Once this is set, the cluster neither passes nor fails, whatever notifications arrive
+    /// later.
     fatal: Option<String>,
     last_post_error: Option<String>,
     last_silence_error: Option<String>,
@@ -86,8 +87,8 @@ impl Drill<'_> {
         self.check_all_are_named(peers)
     }
 
-    /// Fails if one of `peers` is not among the checked nodes. An unchecked node could get the alerts from its peers,
-    /// or from a load balancer that sends a post to another node than the check.
+    /// Fails if the cluster has a member, among `peers`, whose URL the drill was not given. That node's configuration
+    /// is unchecked, yet it could get the test alerts from its peers or through a load balancer.
     fn check_all_are_named(&self, mut peers: BTreeMap<String, String>) -> Result<(), CtlError> {
         peers.retain(|name, _| self.record.nodes.iter().all(|node| node.name != *name));
         if peers.is_empty() {
@@ -108,7 +109,8 @@ impl Drill<'_> {
         refusal.advice(&self.webhook).map_or_else(|| what.clone(), |advice| format!("{what}.\n{advice}"))
     }
 
-    /// Runs the drill to its end. Returns `None` if a verdict is possible, or else the reason why not.
+    /// Runs the drill to its end. Returns `None` if the cluster can be judged as passed or failed, or else the reason
+    /// why it cannot.
     ///
     /// # Errors
     /// A signal handler cannot be installed.
@@ -157,7 +159,8 @@ impl Drill<'_> {
         self.live.update(&self.record, self.script.phase(), now);
     }
 
-    /// Aborts the drill if its own process has stalled, or if the first alert, the probe, is overdue.
+    /// Aborts the drill if its own process has stalled, or if its first alert, which tests the way to the webhook, has
+    /// not been accepted or notified in time.
     fn watch(&mut self, now: Duration, since_last_step: Duration) {
         if since_last_step > OWN_PAUSE_MAX.max(self.record.max_delay / 2) {
             self.give_up(format!("the drill's own process was held up for {}", length(since_last_step)));
@@ -256,7 +259,7 @@ impl Drill<'_> {
         self.script.stop();
     }
 
-    /// Stops the drill without a verdict. Only the first `reason` is kept.
+    /// Aborts the drill, so that the cluster neither passes nor fails. If called again, keeps the first `reason`.
     fn give_up(&mut self, reason: String) {
         if self.troubles.fatal.is_none() {
             self.live.say(self.run.now(), &format!("The drill stops: {}", reason.lines().next().unwrap_or_default()));

@@ -1,5 +1,5 @@
-//! Cleans up the alerts that the nodes may still have when the drill's webhook closes. Otherwise the nodes would keep
-//! retrying their notifications, and an alert about failing notifications would wake somebody.
+//! Silences the test alerts that the nodes may still notify of when a drill ends and its webhook closes. Otherwise the
+//! nodes would keep retrying, and an alert about failing notifications would wake somebody.
 
 use std::time::Duration;
 
@@ -11,17 +11,18 @@ use super::{
 };
 use crate::carillonctl::{error::ServerError, server::Server, terminal};
 
-/// The duration of the silence that mutes a drill's leftover alerts. Carillon sends a silenced "resolved" when the
-/// silence ends, unless it has dropped that notification by then, which takes five days in version 0.6.0.
+/// How long the test alerts that remain after a drill are silenced. The silence must outlast their pending "resolved"
+/// notifications, which Carillon would send when it ends. Version 0.6.0 drops those after five days.
 const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
-/// The time limit per node for creating the silence of the leftover alerts. It is short because the user is waiting.
+/// How long each node gets to create the silence for the test alerts that remain after a drill. It is short because the
+/// user is waiting.
 const NODE_TIME_MAX: Duration = Duration::from_secs(3);
 
 const REMEDY: &str = "Their retries raise your alert about failing notifications, such as CarillonNothingDelivered, \
                       until you remove the drill's route or another drill accepts them.";
 
-/// Silences the drill's alerts if a notification can still come, and warns of what remains on the nodes. `servers` are
-/// tried in turn.
+/// Cleans up after a drill: silences its test alerts if a node may still notify of them, and warns of alerts and
+/// silences that remain on the nodes. The silence is posted to the first of `servers` that accepts it.
 pub async fn clean_up(run: &Run, record: &Record, servers: Vec<Server>) {
     if record.has_unended_alerts() {
         terminal::warn(&format!(

@@ -10,16 +10,17 @@ use super::{
 };
 use crate::carillonctl::terminal::{self, StatusLine};
 
-/// The minimum time between two messages about which node is sending. If all nodes send, a message for each change
-/// would drown the other output.
+/// The minimum time between two progress lines that name the node that sends the notifications. If all nodes send, a
+/// line for each change of sender would drown the other output.
 const SENDER_LINES_APART: Duration = Duration::from_secs(5);
 
 pub struct Live {
     status: StatusLine,
     phase: Phase,
-    /// The node that was last reported as sending, and the time of that report.
+    /// The node that the progress output last named as the sender of notifications, and when that line was printed.
     sender: Option<(Sender, Duration)>,
-    /// For each node, its number of `spans` and its `is_answering` at the last update, to detect changes.
+    /// For each node, as of the last progress update: how many uninterrupted periods of answering it has had, and
+    /// whether it was answering. A change reveals an outage or a restart.
     nodes: Vec<(usize, bool)>,
 }
 
@@ -110,7 +111,8 @@ impl Live {
     }
 }
 
-/// Returns the text of the status line. It is meant to fit 80 columns, and a narrower terminal cuts off its end.
+/// Returns the drill's status line: the elapsed time, the sending node, and the numbers of arrived and faulty
+/// notifications. It is meant to fit 80 columns, and a narrower terminal cuts off its end.
 fn counts(record: &Record, now: Duration) -> String {
     let verdict = verdict::judge(record, now);
     let sender = match record.messages.last().map(|message| &message.sender) {

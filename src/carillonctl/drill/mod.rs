@@ -58,8 +58,8 @@ use crate::base::{
     sockets::{self, Wildcard},
 };
 
-/// The exit status of a drill that reached no verdict, for whatever reason. Status 1 means that the cluster failed the
-/// drill.
+/// The exit status of a drill that could not judge the cluster, for whatever reason. Status 1 means that the cluster
+/// failed the drill.
 pub const NO_VERDICT: u8 = 2;
 
 const DURATION_MIN: Duration = Duration::from_secs(5);

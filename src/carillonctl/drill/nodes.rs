@@ -1,5 +1,6 @@
-//! Runs the drill's requests to all nodes, and tracks the addresses behind `dns+` URLs. The requests of one step to one
-//! node are called a visit, and each node has at most one visit in flight.
+//! Sends the drill's requests to all nodes, and tracks the addresses behind `dns+` URLs, which stand for all addresses
+//! of a host name. Once a second each node gets a batch of requests, called a visit, unless its last one is still
+//! running.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,11 +28,11 @@ use crate::{
 
 /// The prefix of a URL that stands for all addresses of its host.
 const FOLLOW: &str = "dns+";
-/// The duration of a visit above which the node is recorded as unavailable for that time, so that short pauses show in
-/// the report.
+/// If a node takes longer than this for one batch of the drill's requests, it is recorded as unavailable for that time.
+/// This makes short pauses show in the report.
 const SLOW_VISIT: Duration = Duration::from_secs(3);
 
-/// The result of one step's requests to one node.
+/// The result of one batch of the drill's requests to one node.
 pub struct Visited {
     /// The node's index in `Record::nodes`.
     pub index: usize,
@@ -44,7 +45,7 @@ enum Finished {
     LookUp(usize, Option<BTreeSet<IpAddr>>),
 }
 
-/// The host of a `dns+` URL, which is looked up at each step.
+/// The host name of a `dns+` URL, which stands for one node per address. It is resolved again every second.
 struct Name {
     url: String,
     host: String,
@@ -53,12 +54,14 @@ struct Name {
     is_being_looked_up: bool,
 }
 
-/// The request state of one node. It has the same index as the node in `Record::nodes`.
+/// What the drill needs to send requests to one node: its client, and the alerts waiting to be posted to it. It has the
+/// same index as the node in `Record::nodes`.
 struct Slot {
     server: Server,
-    /// The node's client. `None` while a visit is in flight, which owns the client.
+    /// The HTTP client for the node. `None` while requests to the node are in flight, because their future owns the
+    /// client.
     client: Option<NodeClient>,
-    /// The numbers of the alerts that the next visit posts.
+    /// The numbers of the test alerts to post to this node with the next batch of requests.
     pending: BTreeSet<u32>,
     is_from_dns: bool,
     is_listed: bool,
@@ -71,13 +74,15 @@ pub struct DrillNodes<'a> {
     names: Vec<Name>,
     slots: Vec<Slot>,
     running: FuturesUnordered<LocalBoxFuture<'a, Finished>>,
-    /// The number of silence actions assigned so far. It is used to rotate them among the nodes.
+    /// How often a node has been picked to create, renew or expire the drill's silence. The count rotates that job
+    /// among the nodes.
     silence_action_count: usize,
     is_silence_action_in_flight: bool,
 }
 
 impl<'a> DrillNodes<'a> {
-    /// Adds a node to `record` for each plain URL, and for each current address of a `dns+` URL.
+    /// Sets up a client for each node in `urls`, and adds the node to `record`. A URL with the prefix `dns+` gives one
+    /// node for each current address of its host.
     pub async fn new(
         urls: &[String],
         record: &mut Record,
@@ -128,8 +133,8 @@ impl<'a> DrillNodes<'a> {
         self.slots.push(Slot { server, client: Some(client), pending: BTreeSet::new(), is_from_dns, is_listed: true });
     }
 
-    /// Applies a DNS result for `self.names[name]`: adds a node for each new address, and marks the nodes that are not
-    /// in `addresses` as unlisted.
+    /// Applies a DNS result for the host `self.names[name]`: adds a node for each new address, and marks the host's
+    /// nodes that are missing from `addresses` as no longer in DNS.
     fn list(&mut self, name: usize, addresses: &BTreeSet<IpAddr>, record: &mut Record) -> Result<(), CtlError> {
         for &address in addresses {
             if !self.names[name].nodes.contains_key(&address) {
@@ -159,8 +164,8 @@ impl<'a> DrillNodes<'a> {
         !self.running.is_empty()
     }
 
-    /// Starts the requests of one step: posts the `due` alerts to each node, and gives `silence_action` to one node. A
-    /// node whose previous requests are still in flight gets the alerts at a later step.
+    /// Starts a batch of requests to each node, which posts the test alerts with the numbers `due`. One node also gets
+    /// `silence_action`. A node whose previous requests are still in flight gets the alerts at a later call.
     pub fn visit_all(&mut self, due: &[u32], silence_action: Option<SilenceAction>, record: &Record) {
         let now = self.run.now();
         let silence = record.silence.as_ref().filter(|silence| now < silence.until);
@@ -193,8 +198,8 @@ impl<'a> DrillNodes<'a> {
         }
     }
 
-    /// Picks the node for the next silence action, round-robin. Returns `None` if an action is in flight, or if no node
-    /// is idle, answering and up to date with the silence.
+    /// Picks the node that is to create, renew or expire the drill's silence, round-robin. Returns `None` if such a
+    /// request is in flight, or if every node is busy, not answering, or known to lack the silence.
     fn take_turn(&mut self, record: &Record) -> Option<usize> {
         let is_fit = |index: &usize| {
             let node = &record.nodes[*index];
@@ -220,8 +225,8 @@ impl<'a> DrillNodes<'a> {
         }
     }
 
-    /// Waits until a visit or a DNS lookup finishes, and updates the nodes in `record`. Returns `None` for a lookup.
-    /// Cancel-safe.
+    /// Waits until a batch of requests to a node, or a DNS lookup, finishes, and updates the nodes in `record`. Returns
+    /// the node's answer, or `None` for a lookup. Cancel-safe.
     pub async fn next(&mut self, record: &mut Record) -> Result<Option<Visited>, CtlError> {
         match self.running.next().await {
             Some(Finished::Visit(visit)) => Ok(Some(self.finish(*visit, record))),

@@ -5,17 +5,18 @@
 
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
-/// The number of the probe: the first alert, which tests that notifications reach the webhook before any other is
-/// posted.
+/// The `number` label of the drill's first test alert, the probe. It tests that notifications reach the webhook before
+/// any other alert is posted.
 pub const PROBE: u32 = 0;
-/// The number of the alert that fires for the whole drill.
+/// The `number` label of the test alert that keeps firing for the whole drill.
 pub const STEADY: u32 = 1;
-/// The number of the alert that fires for the whole drill, but is muted by the drill's silence.
+/// The `number` label of the test alert that keeps firing for the whole drill, but is muted by the drill's silence.
 pub const SILENCED: u32 = 2;
 
 /// The time between two posts of an unchanged alert.
 pub const RESEND: Duration = Duration::from_secs(10);
-/// How long an alert or the silence lasts unless the drill renews it. Prometheus gives its alerts the same lifetime.
+/// How long a test alert or the drill's silence lasts unless the drill renews it. Prometheus gives its alerts the same
+/// lifetime.
 pub const VALIDITY: Duration = Duration::from_mins(4);
 
 /// Returns the name that reports use for the alert with this `number`.
@@ -28,8 +29,8 @@ pub fn alert_name(number: u32) -> String {
     }
 }
 
-/// The delays that the drill's route is configured to add: the longest wait for a firing and for a resolved
-/// notification, and `repeat_interval`.
+/// The timing that the route of the test alerts is configured with: the longest wait for a firing notification, the
+/// longest wait for a resolved one, and `repeat_interval`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timers {
     pub firing: Duration,
@@ -38,8 +39,8 @@ pub struct Timers {
 }
 
 impl Timers {
-    /// The timers before any configuration was read. They allow no delay and no repeat, so [`Timers::widest`] ignores
-    /// them.
+    /// The initial value, before any node's route timers have been read. Combining it with other timers by
+    /// [`Timers::widest`] returns those unchanged.
     pub const NONE: Timers = Timers { firing: Duration::ZERO, end: Duration::ZERO, repeat: Duration::MAX };
 
     /// Combines two sets of timers into the more lenient one: the longer delays, and the shorter repeat interval.
@@ -58,13 +59,15 @@ pub enum State {
     Resolved,
 }
 
-/// The start or the end of an alert, with the times at which it was accepted and notified.
+/// The start or the end of a test alert: when it happened, when a node accepted its post, and when its notification
+/// reached the drill's webhook.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     pub at: Duration,
-    /// When a node first accepted a post with this change. `None` if no node has.
+    /// When a node first accepted a post of this start or end of a test alert. `None` if no node has.
     pub accepted: Option<Duration>,
-    /// When the first notification of this change reached the webhook. `None` if none has.
+    /// When the first notification of this start or end of a test alert reached the drill's webhook. `None` if none
+    /// has.
     pub arrived: Option<Duration>,
 }
 
@@ -98,7 +101,7 @@ impl Alert {
 pub struct Message {
     pub at: Duration,
     pub sender: Sender,
-    /// The number and state of each alert of this drill in the notification.
+    /// The drill's test alerts in the notification, each as its `number` label and whether it is firing or resolved.
     pub listed: Vec<(u32, State)>,
     /// Whether the notification also has alerts that are not from this drill.
     pub lists_others: bool,
@@ -117,11 +120,12 @@ pub enum Sender {
 pub struct Silence {
     pub id: String,
     pub made: Duration,
-    /// The end of the silence, as last accepted by a node.
+    /// When the drill's silence ends, according to the last create, renew or expire request that a node accepted.
     pub until: Duration,
 }
 
-/// A node of the drill. It stands for one URL, or for one address of a `dns+` URL.
+/// What the drill has observed of one cluster node: its identity, and when it answered. There is one for each URL, or
+/// for each address of a `dns+` URL.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
     /// The node's URL, with the password masked.
@@ -149,7 +153,7 @@ pub struct Span {
 pub struct Gap {
     pub from: Duration,
     pub to: Duration,
-    /// Whether the gap has ended because the node got the silence.
+    /// Whether the node, which lacked the drill's silence, has since reported that it has it.
     pub is_closed: bool,
 }
 
@@ -221,7 +225,8 @@ impl Record {
         Record { timers, max_delay, alerts: BTreeMap::new(), messages: Vec::new(), silence: None, nodes: Vec::new() }
     }
 
-    /// Returns how long a notification of `state` may take, counted from when a node accepted the post.
+    /// Returns how long a firing or resolved notification may take after a node has accepted the post: the wait that
+    /// the route configures, plus `--max-delay`.
     pub fn allowed(&self, state: State) -> Duration {
         match state {
             State::Firing => self.timers.firing + self.max_delay,
@@ -244,7 +249,8 @@ impl Record {
         self.messages.push(message);
     }
 
-    /// Whether a node may still have an alert as firing, because none has accepted its end.
+    /// Whether a node may still have one of the test alerts as firing, because no node has accepted a post that
+    /// resolves it.
     pub fn has_unended_alerts(&self) -> bool {
         let is_unended = |alert: &Alert| alert.end.is_none_or(|end| end.accepted.is_none());
         self.alerts.values().any(|alert| alert.firing.accepted.is_some() && is_unended(alert))

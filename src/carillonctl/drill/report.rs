@@ -28,7 +28,7 @@ pub struct Report {
     pub started_at: String,
     pub seconds: f64,
     pub verdict: Outcome,
-    /// Why the verdict is `Unknown`. `None` for the other verdicts.
+    /// Why the drill could not judge the cluster. `None` if the cluster has passed or failed.
     pub reason: Option<String>,
     pub total: Counts,
     pub firing: Notifications,
@@ -79,7 +79,7 @@ pub struct Node {
 pub struct Span {
     pub from: f64,
     pub to: f64,
-    /// Whether the node has restarted since the previous span.
+    /// Whether the node's process was restarted between its previous period of answering requests and this one.
     pub is_restart: bool,
 }
 
@@ -93,7 +93,8 @@ pub struct Fault {
 }
 
 impl Report {
-    /// Evaluates `record` at the time `now`. A `reason` makes the verdict `Unknown`, and says why.
+    /// Builds the drill's report from the observations in `record`, as of `now`. `reason` says why the cluster cannot
+    /// be judged, and if given makes the verdict `Unknown`.
     pub fn new(run: &Run, record: &Record, now: Duration, reason: Option<String>, fails_on_duplicate: bool) -> Self {
         let verdict = verdict::judge(record, now);
         let fails = |fault: &verdict::Fault| fault.harm != Harm::Duplicate || fails_on_duplicate;

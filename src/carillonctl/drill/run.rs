@@ -26,7 +26,7 @@ const SILENCE_LEAD: TimeDelta = TimeDelta::minutes(1);
 
 pub struct Run {
     pub id: String,
-    /// The highest number that an alert of this drill can have.
+    /// The highest `number` label that a test alert of this drill can have.
     pub last_number: u32,
     clock: Clock,
     began: Instant,
@@ -64,7 +64,8 @@ impl Run {
         })
     }
 
-    /// Returns the JSON of a silence that mutes only the alert with the number `SILENCED`.
+    /// Returns the JSON of the silence that the drill tests. It mutes only the test alert whose `number` label is
+    /// `SILENCED`.
     pub fn silence(&self, until: Duration) -> Value {
         self.silence_of(&self.labels(SILENCED), until, "It mutes one test alert, and the drill ends it.")
     }

@@ -1,5 +1,5 @@
-//! Checks that a configuration lets the drill's alerts neither notify people nor inhibit other alerts, and reads the
-//! timers of the drill's route. Does no I/O.
+//! Checks that a node's configuration is safe for a drill: the test alerts must neither notify people nor inhibit other
+//! alerts. Also reads the timers of their route. Does no I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -71,8 +71,8 @@ receivers:
     }
 }
 
-/// Checks that `config` is safe for the drill, and returns the timers of the drill's route. Every alert that `run` may
-/// post is checked, since a matcher could tell them apart by their numbers.
+/// Checks that `config` lets the test alerts neither notify people nor inhibit other alerts, and returns the timers of
+/// their route. Every alert that `run` may post is checked, since a matcher could test the `number` label.
 pub fn check(config: &Config, run: &Run) -> Result<Timers, Refusal> {
     let alerts: Vec<Labels> = (0..=run.last_number).map(|number| run.labels(number)).collect();
     let router = Router::new(&config.route);
@@ -108,7 +108,8 @@ fn is_ours(receiver: &str) -> bool {
     receiver.rsplit('/').next() == Some(RECEIVER)
 }
 
-/// Removes from an alert's `matched` routes those whose receiver has no integration, unless no route would remain.
+/// Drops from `matched`, the routes that an alert matches, those whose receiver has no integration. If that would drop
+/// all routes, returns them unchanged.
 fn notifying<'r>(config: &Config, mut matched: Vec<&'r Route>) -> Vec<&'r Route> {
     let notifies = |route: &&Route| config.receiver(&route.receiver).is_none_or(|it| !it.integrations.is_empty());
     if matched.iter().any(notifies) {
@@ -128,8 +129,9 @@ fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
     Err(Refusal::Receivers(format!("the {noun} {}", names.join(", "))))
 }
 
-/// Fails if a matcher with a hidden `$(NAME)` value could change how the drill's alerts are routed. Routes after a
-/// top-level route that takes all these alerts without `continue` are not checked.
+/// Fails if the routing of the test alerts may depend on a matcher whose value the server hides as `$(NAME)`. `reached`
+/// are the routes that the alerts seem to take. If that is a single top-level route without `continue`, the routes
+/// after it are not checked.
 fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal> {
     let is_final = |child: &Arc<Route>| !child.continue_ && reached.iter().all(|route| route.id == child.id);
     let count = root.routes.iter().position(is_final).map_or(root.routes.len(), |last| last + 1);
@@ -141,8 +143,8 @@ fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal
     }
 }
 
-/// Whether `matcher` may or may not match the drill's alerts, because the server shows its value as `$(NAME)`. An
-/// equality matcher on a label that the alerts lack is taken not to match.
+/// Whether it is unknown if `matcher` matches the drill's test alerts, because the server hides its value as `$(NAME)`.
+/// An equality matcher on a label that the alerts lack is assumed not to match.
 fn is_undecided(matcher: &Matcher) -> bool {
     let is_about_our_label = ["alertname", RUN_LABEL, NUMBER_LABEL].contains(&matcher.name());
     matcher.value().contains("$(") && (is_about_our_label || matcher.op() != MatchOp::Equal)

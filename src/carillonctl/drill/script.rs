@@ -1,18 +1,19 @@
-//! The schedule of a drill. It decides which alerts begin, end and are posted at each step, when the silence is
-//! created, renewed and expired, and when the drill is over. Does no I/O.
+//! The schedule of a drill. It decides each second which test alerts begin, end and are posted, when the drill's
+//! silence is created, renewed and expired, and when the drill is over. Does no I/O.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use super::record::{Alert, Change, Node, PROBE, RESEND, Record, SILENCED, STEADY, State, VALIDITY};
 
-/// The time between two steps. Each step begins one alert.
+/// The period of the drill's main loop. During `--duration`, one new test alert begins in each period.
 pub const STEP: Duration = Duration::from_secs(1);
-/// The remaining time of the drill's silence below which it is renewed.
+/// The drill renews its silence when less than this time is left before it ends.
 const RENEW_BELOW: Duration = Duration::from_mins(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Only the first alert, the probe, fires. The drill waits for its notification.
+    /// Only the drill's first test alert fires. The drill waits for its notification, which proves that the nodes can
+    /// reach the webhook.
     Probing,
     Posting {
         until: Duration,
@@ -23,7 +24,8 @@ pub enum Phase {
     Stopped,
 }
 
-/// A request that one node gets to create, renew or expire the drill's silence. The string is the silence's id.
+/// A request to create, renew or expire the drill's silence, which is sent to a single node. The strings are the
+/// silence's id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SilenceAction {
     Make,
@@ -31,7 +33,7 @@ pub enum SilenceAction {
     Expire(String),
 }
 
-/// Returns the highest alert number that a drill of this `duration` uses.
+/// Returns the highest `number` label that a test alert gets in a drill of this `duration`.
 pub fn last_number(duration: Duration) -> u32 {
     u32::try_from(duration.as_secs()).unwrap_or(u32::MAX).saturating_add(SILENCED)
 }
@@ -41,7 +43,7 @@ pub struct Script {
     duration: Duration,
     phase: Phase,
     next_number: u32,
-    /// The time of the next post of each alert that is still being posted, by number.
+    /// When each test alert is to be posted next, by its `number` label. Alerts that need no further post are removed.
     next_posts: BTreeMap<u32, Duration>,
 }
 
@@ -54,12 +56,13 @@ impl Script {
         self.phase
     }
 
-    /// Stops the drill early. The next step ends all alerts.
+    /// Stops the drill early. The next call of `step` resolves all test alerts.
     pub fn stop(&mut self) {
         self.phase = Phase::Stopped;
     }
 
-    /// Begins and ends alerts in `record`. Returns the numbers of the alerts to post now.
+    /// Advances the drill's schedule to `now`: starts and resolves test alerts in `record`. Returns the numbers of the
+    /// alerts to post now.
     pub fn step(&mut self, record: &mut Record, now: Duration) -> Vec<u32> {
         self.change_phase(record, now);
         self.begin_alerts(record, now);
@@ -96,7 +99,7 @@ impl Script {
         }
     }
 
-    /// Begins the alert with this `number`, unless it has begun before.
+    /// Starts the test alert with this `number` and schedules its first post, unless it has been started before.
     fn begin(&mut self, number: u32, record: &mut Record, now: Duration) {
         record.alerts.entry(number).or_insert_with(|| {
             self.next_posts.insert(number, now);
@@ -191,8 +194,8 @@ impl Script {
     }
 }
 
-/// Returns how long an alert keeps firing after its notification. The time varies with `number`, so that alerts end at
-/// different points between two flushes.
+/// Returns how long a test alert keeps firing after its notification has arrived. The time varies with the alert's
+/// `number`, so that alerts resolve at different points between two flushes.
 fn firing_time(number: u32, record: &Record) -> Duration {
     record.timers.end / 8 * (1 + 2 * (number % 6))
 }

@@ -15,9 +15,9 @@ use crate::{
     go::text::format_prometheus_duration,
 };
 
-/// The width of the timeline, in characters.
+/// The width, in characters, of the timeline in a drill's report.
 const COLUMNS: usize = 50;
-/// The maximum number of faults that are listed without `-o extended`.
+/// The maximum number of faults, such as lost or late notifications, that a drill's report lists without `-o extended`.
 const FAULTS_MAX: usize = 10;
 
 /// Formats a time since the drill's start as minutes and seconds, such as `2:05`.

@@ -1,4 +1,4 @@
-//! The signals that stop a drill.
+//! Listens for the Unix signals that stop a drill early, so that it can still resolve its test alerts.
 
 use std::io;
 

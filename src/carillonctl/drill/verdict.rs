@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::record::{Alert, Change, Message, RESEND, Record, SILENCED, Sender, State};
 
-/// How much sooner than `repeat_interval` a repeat may arrive without counting as a duplicate. A repeat is timed by
-/// flushes, so it comes early relative to a notification that was delayed.
+/// How much sooner than `repeat_interval` a repeated notification may arrive without counting as a duplicate. If the
+/// previous notification was delayed on its way, a punctual repeat seems early.
 const EARLY_REPEAT: Duration = Duration::from_secs(6);
 
 /// The kind of a fault, ordered from the most to the least harmful.
@@ -41,23 +41,24 @@ impl From<State> for Subject {
 pub struct Fault {
     pub harm: Harm,
     pub subject: Subject,
-    /// When a lost or late notification was due, when a false or duplicate one arrived, or when a node began to lack
-    /// the silence.
+    /// When the fault occurred, since the drill's start: when a lost or late notification was due, when a false or
+    /// duplicate one arrived, or when a node began to lack the drill's silence.
     pub at: Duration,
-    /// The number of the affected alert. `None` if the fault is that a node lacked the silence.
+    /// The `number` label of the affected test alert. `None` if the fault is that a node lacked the drill's silence.
     pub number: Option<u32>,
-    /// The node that sent the notification, or that lacked the silence. `None` for a lost or late notification.
+    /// The node that sent the false or duplicate notification, or that lacked the drill's silence. `None` for a lost or
+    /// late notification.
     pub node: Option<Sender>,
 }
 
 #[derive(Debug, Default)]
 pub struct Verdict {
-    /// All faults, sorted by time.
+    /// All faults that the drill found, such as lost, late or duplicate notifications, sorted by time.
     pub faults: Vec<Fault>,
-    /// The time from the accepted post to the notification, for each firing notification that arrived.
+    /// For each firing notification that arrived, how long it took after a node had accepted the alert.
     pub firing_delays: Vec<Duration>,
     pub end_delays: Vec<Duration>,
-    /// The number of starts and ends of alerts whose first post no node accepted.
+    /// How many starts and ends of test alerts no node accepted when they were first posted.
     pub not_accepted: usize,
 }
 
@@ -67,7 +68,8 @@ impl Verdict {
     }
 }
 
-/// Finds the faults in `record`. A missing notification counts as lost only if its deadline is before `now`.
+/// Finds the lost, late, false and duplicate notifications in a drill's `record`, and the nodes that lacked its
+/// silence. A missing notification counts as lost only if its deadline is before `now`.
 pub fn judge(record: &Record, now: Duration) -> Verdict {
     let mut judge = Judge { record, now, notified_as: HashMap::new(), verdict: Verdict::default() };
 
@@ -87,7 +89,8 @@ pub fn judge(record: &Record, now: Duration) -> Verdict {
 struct Judge<'a> {
     record: &'a Record,
     now: Duration,
-    /// For each alert, its state in the last notification that listed it, and the time of that notification.
+    /// For each test alert by number, its state in the last notification that listed it, and the time of that
+    /// notification.
     notified_as: HashMap<u32, (State, Duration)>,
     verdict: Verdict,
 }
@@ -120,8 +123,8 @@ impl Judge<'_> {
         self.notified_as.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
     }
 
-    /// Checks a notification that arrived at `at` and lists the alert `number` in `state`. Returns what it is wrong
-    /// about, or `None` if it is correct.
+    /// Checks whether a notification that arrived at `at` was right to list the test alert `number` in `state`. Returns
+    /// `None` if so. Otherwise returns what was false: the firing, the resolution, or that the silence was ignored.
     fn false_subject(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
         let Some(alert) = self.record.alerts.get(&number) else { return Some(state.into()) };
 
@@ -138,8 +141,8 @@ impl Judge<'_> {
         is_false.then_some(state.into())
     }
 
-    /// Whether `message` is not a duplicate: it changes an alert's state, has alerts from outside this drill, or is a
-    /// repeat after `repeat_interval`.
+    /// Whether the notification `message` is justified, and so is no duplicate: it reports a new state of an alert, has
+    /// alerts from outside this drill, or is a repeat after `repeat_interval`.
     fn is_needed(&self, message: &Message) -> bool {
         if message.lists_others {
             return true;
@@ -179,8 +182,9 @@ impl Judge<'_> {
         }
     }
 
-    /// Records the delay of `change`, and a fault if its notification is late or lost. A missing notification is lost
-    /// only if `expected_until` is after the deadline.
+    /// Judges the notification of `change`, the start or end of a test alert: records its delay, and a fault if it is
+    /// late or lost. `expected_until` is the time up to which it was still needed. It counts as lost only if that is
+    /// after its deadline.
     fn change(&mut self, number: u32, state: State, change: Change, expected_until: Option<Duration>) {
         let Some(accepted) = change.accepted else { return };
         let deadline = accepted + self.record.allowed(state);

@@ -1,5 +1,5 @@
-//! A visit: the requests of one step of a drill to one node. The node's configuration is checked first each time, so
-//! that no alert is posted to a node that a restart or a reload has made unsafe.
+//! The batch of requests that a drill sends to one node each second, called a visit. It first checks the node's
+//! configuration, because after a restart or a reload the test alerts might be routed to real people.
 
 use std::{net::IpAddr, time::Duration};
 
@@ -25,24 +25,27 @@ use crate::{
 
 pub const ALERTMANAGER: &str = "Alertmanager";
 
-/// The time limit for one step's requests to one node, unless `--timeout` is given. It equals Prometheus's timeout for
-/// posting alerts.
+/// The time limit for one batch of the drill's requests to a node, unless `--timeout` is given. It equals Prometheus's
+/// timeout for posting alerts.
 const TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The drill's client for one node. It caches the check of the node's configuration.
+/// The drill's HTTP client for one node. It remembers whether the node's last seen configuration was safe for the test
+/// alerts.
 pub struct NodeClient {
     /// The node's index in `Record::nodes`.
     pub index: usize,
     server: Server,
-    /// The configuration that was last read from the node, and the result of its safety check.
+    /// The configuration last read from the node, with the timers of the test alerts' route, or the reason why posting
+    /// these alerts is unsafe.
     checked: Option<(StatusConfig, Result<Timers, Refusal>)>,
     has_our_alerts: bool,
 }
 
-/// What one step sends to one node.
+/// What the drill's next batch of requests to one node is to do: post test alerts, and query or change the drill's
+/// silence.
 #[derive(Default)]
 pub struct VisitPlan {
-    /// The alerts to post: the number, the state and the JSON of each.
+    /// The test alerts to post, each as its `number` label, its state and its JSON.
     pub alerts: Vec<(u32, State, Value)>,
     /// The id of the drill's silence, if the node is to be asked whether it has that silence.
     pub silence: Option<String>,
@@ -63,9 +66,10 @@ pub struct Answer {
     pub post: Option<Result<Accepted, ServerError>>,
     /// Whether the node has the drill's silence. `None` if it was not asked, or the request failed.
     pub has_silence: Option<bool>,
-    /// The number of an alert that the node has muted by an inhibition, or by a silence other than the drill's.
+    /// The number of a test alert that the node has unexpectedly muted, by an inhibition or by a silence other than the
+    /// drill's. `None` if none was found.
     pub muted: Option<u32>,
-    /// The drill's silence after it was created, renewed or expired. `None` if the node had no such action to perform.
+    /// The result of asking this node to create, renew or expire the drill's silence. `None` if it was not asked to.
     pub silence_action: Option<Result<Silence, ServerError>>,
 }
 

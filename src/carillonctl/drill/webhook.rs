@@ -44,8 +44,8 @@ struct Listed {
 }
 
 impl Notification {
-    /// Converts the notification to an entry for the drill's record. Returns `None` if it has no alert of the drill
-    /// with this `id`.
+    /// Extracts from this notification the test alerts of the drill with this `id`, and guesses which of `nodes` sent
+    /// it from the address `from`. Returns `None` if it has no alert of that drill.
     pub fn message(&self, id: &str, from: IpAddr, nodes: &[Node], at: Duration) -> Option<Message> {
         let read = |alert: &Listed| {
             if alert.labels.get(RUN_LABEL)? != id {

@@ -56,7 +56,7 @@ fn has_details(flag: &Arg) -> bool {
     flag.get_long_help().is_some() || flag.get_possible_values().iter().any(|value| value.get_help().is_some())
 }
 
-/// Makes the help show a boolean flag that is off by default without its optional `=BOOL` value.
+/// Makes the help show a boolean flag as plain `--flag`, without its optional `=BOOL`, if the flag is off by default.
 fn as_typed(flag: Arg) -> Arg {
     let is_plain_switch = flag.is_require_equals_set() && flag.is_hide_default_value_set();
     if is_plain_switch { flag.action(ArgAction::SetTrue).num_args(0) } else { flag }

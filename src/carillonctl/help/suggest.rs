@@ -8,7 +8,7 @@ use clap::{
 use super::tree::{below, leaves, path};
 use crate::{base::spelling::nearest, config::server_flags::duration_hint};
 
-/// The name of a command, and the synonyms that other tools use for it.
+/// The names of commands, each with the synonyms that other tools use for it. They serve for "did you mean" hints.
 const OTHER_NAMES: [(&str, &[&str]); 7] = [
     ("query", &["list", "ls", "get", "show", "view", "search"]),
     ("show", &["list", "ls", "get", "view", "status"]),
@@ -84,8 +84,8 @@ fn similar_flag(command: &Command, name: &str) -> Option<String> {
     Some(meant.to_owned())
 }
 
-/// Returns a hint that names the commands with a flag that `fits`, or `None` if no command has one. `typed` is the flag
-/// as the user wrote it.
+/// Returns a hint on which commands accept the flag that the user wrote as `typed`, or `None` if none does. `fits`
+/// recognises that flag among a command's arguments.
 fn owners(tree: &Command, typed: &str, fits: impl Fn(&Arg) -> bool) -> Option<String> {
     let owners: Vec<&Command> = leaves(tree).filter(|command| command.get_arguments().any(&fits)).collect();
     if owners.is_empty() {

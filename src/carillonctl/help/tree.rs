@@ -1,4 +1,4 @@
-//! Looks things up in the tree of commands.
+//! Helpers that walk clap's tree of commands: full names, subcommands and global flags.
 
 use clap::{Arg, Command};
 

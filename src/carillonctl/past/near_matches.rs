@@ -39,8 +39,9 @@ pub fn hint(matchers: &[Matcher], known: &[Labels]) -> String {
     hint
 }
 
-/// Changes `matchers` so that they match `alert`, and returns the largest change with the new text. One of several
-/// matchers may be left out. Returns `None` if that is not enough, or if nothing needs to change.
+/// Corrects `matchers` so that they match `alert`, for a "did you mean" hint. Returns the largest kind of correction
+/// needed, and the corrected matchers as text. At most one of several matchers is dropped. Returns `None` if that is
+/// not enough, or if they match already.
 fn suggestion(matchers: &[Matcher], alert: &Labels) -> Option<(Change, String)> {
     let mut texts = Vec::new();
     let mut largest = None;

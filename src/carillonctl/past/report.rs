@@ -15,7 +15,8 @@ use crate::{
     },
 };
 
-/// The maximum number of rows in the second table and in each list, unless `-o extended` is given.
+/// The maximum number of rows in the report's table of counts by the `--by` labels, and in each of its lists, unless
+/// `-o extended` is given.
 const SUBJECTS_MAX: usize = 20;
 
 #[derive(Debug, clap::Args)]

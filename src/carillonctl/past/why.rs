@@ -29,7 +29,7 @@ use crate::{
     go::text::{format_api_time, quote},
 };
 
-/// The maximum number of matching alerts that are explained. If more match, they are only listed.
+/// The maximum number of alerts that `why` explains in full. If more alerts match, they are only listed.
 const EXPLAINED_MAX: usize = 3;
 const LISTED_MAX: usize = 20;
 /// The maximum number of labels shown for each alert in a list of matching alerts.
@@ -122,8 +122,9 @@ fn is_fingerprint(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Lists `alerts` when too many match to explain each. Standard error gets an overview, with the verdicts that the
-/// server returns in time. Unless standard output is a terminal, it gets the fingerprints with all labels, for scripts.
+/// Lists `alerts` when too many match for `why` to explain each. Standard error gets a table, with the server's short
+/// conclusion for each alert if it arrives in time. If standard output is not a terminal, it gets the fingerprints with
+/// all labels, for scripts.
 async fn list(
     server: &Server,
     query: &[QueryParam],
@@ -183,8 +184,9 @@ fn distinguishing_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
     names
 }
 
-/// Fetches current and past alerts that `matchers` may have been meant for, ignoring failed requests. Loosened matchers
-/// are tried before an unfiltered query, whose response may be too large at a big site.
+/// Fetches the labels of current and past alerts from which to suggest corrections, after `matchers` have matched
+/// nothing. It asks with loosened matchers first, because the unfiltered query that follows may be too large at a big
+/// site. Failed requests are ignored.
 async fn candidates(server: &Server, period: Option<QueryParam>, matchers: &[Matcher]) -> Vec<Labels> {
     let widened = matchers.iter().filter(|matcher| matcher.op().is_equal()).filter_map(|matcher| {
         let pattern = format!("(?i).*{}.*", regex::escape(matcher.value()));
@@ -218,9 +220,9 @@ fn print(texts: &[String], form: Output, context: &Context, out: &mut dyn Write)
     Ok(())
 }
 
-/// Returns the labels of the alerts that match `matchers`, by fingerprint. It looks among the current alerts, then in
-/// the newest entries of the decision log, then among alerts that ended before any decision was logged, and stops at
-/// the first source with a match.
+/// Returns the labels of the alerts that match `matchers`, by fingerprint. It tries three sources, and stops at the
+/// first with a match: the current alerts, the newest entries of the server's log of notification decisions, and alerts
+/// that ended before any decision about them was logged.
 async fn find(
     server: &Server,
     period: Option<QueryParam>,
@@ -247,7 +249,8 @@ async fn find(
     unrecorded(server, &query).await
 }
 
-/// Queries the server's decision log, and returns the labels of the alerts in it that match `matchers`, by fingerprint.
+/// Searches the server's log of notification decisions with `query`. Returns the labels of the alerts in it that match
+/// `matchers`, by fingerprint.
 async fn recorded(
     server: &Server,
     query: &[QueryParam],

@@ -38,17 +38,20 @@ const CONTENT: [&str; 14] = [
     "headers.To",
 ];
 
-/// The routes by which one alert reaches one destination, in the old and in the new configuration.
+/// The routes by which one alert reaches one address, such as a Slack channel: first in the old configuration, then in
+/// the new one.
 pub type Routes<'c> = [Vec<&'c Route>; 2];
 
-/// One integration in one of the two configurations, with its settings.
+/// One integration of the old or the new configuration, with its receiver and its settings.
 pub struct Outlet<'c> {
     pub receiver: &'c str,
     pub integration: &'c IntegrationConfig,
     pub keys: Keys,
-    /// The settings that determine where the integration sends: `keys` without `CONTENT`.
+    /// The integration's settings that determine where it sends. Those that only shape the message, listed in
+    /// `CONTENT`, are left out.
     address: Keys,
-    /// Whether `address` has a value from an environment variable, which in CI is usually a dummy.
+    /// Whether the address to which the integration sends has a value from an environment variable. In CI, such a value
+    /// is usually a dummy.
     has_variable: bool,
 }
 
@@ -76,14 +79,16 @@ impl Outlet<'_> {
     }
 }
 
-/// The old and the new integrations that send to one address. Each side has at most one integration per receiver.
+/// The integrations that send to one address: first those of the old configuration, then those of the new one. Each
+/// list has at most one integration per receiver.
 pub type Destination<'c> = [Vec<Outlet<'c>>; 2];
 
 pub struct Destinations<'c> {
     /// The old and the new configuration. An index into a pair like this is called a side: 0 is old, 1 is new.
     pub configs: [&'c Config; 2],
     pub routers: [Router; 2],
-    /// All destinations. The id of a destination is its index in this list.
+    /// One entry for each address that either configuration sends to, with the integrations that send there. An index
+    /// into this list is called a destination's id.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
     /// The old name of each renamed receiver, by its new name.
@@ -107,8 +112,9 @@ impl<'c> Destinations<'c> {
         pairing.finish(files)
     }
 
-    /// Pairs the integrations of a server's configuration and a file. The server masks secrets, so different addresses
-    /// may look equal, and integrations are only paired within the same receiver.
+    /// Matches up the integrations of a server's running configuration with those of a new file. The server masks
+    /// secrets, so different addresses may look equal. Integrations are therefore matched only within the same
+    /// receiver.
     pub fn as_shown(files: [&'c Loaded; 2]) -> Self {
         let mut pairing = Pairing::of(files, files.map(settings::as_shown));
 
@@ -118,12 +124,14 @@ impl<'c> Destinations<'c> {
         Destinations { is_masked: true, ..pairing.finish(files) }
     }
 
-    /// Returns the ids of the destinations of `receiver` in the old (`side` 0) or the new (`side` 1) configuration.
+    /// Returns the ids of the destinations (addresses) to which `receiver` sends in the old (`side` 0) or the new
+    /// (`side` 1) configuration.
     pub fn of_receiver(&self, side: usize, receiver: &str) -> &[usize] {
         self.by_receiver[side].get(receiver).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// Returns the id of the destination to which the integration `kind[index]` of `receiver` sends.
+    /// Returns the id of the destination (address) to which the integration `kind[index]` of `receiver` sends in the
+    /// old (`side` 0) or the new (`side` 1) configuration.
     pub fn of_integration(&self, side: usize, receiver: &str, kind: &str, index: usize) -> Option<usize> {
         let is_wanted = |outlet: &Outlet<'_>| outlet.integration.kind == kind && outlet.integration.index == index;
         let mut ids = self.of_receiver(side, receiver).iter().copied();
@@ -134,15 +142,16 @@ impl<'c> Destinations<'c> {
         self.all[id][side].iter().find(|outlet| outlet.receiver == receiver)
     }
 
-    /// Returns the old and the new integrations through which `routes` reach the destination `id`.
+    /// Returns the integrations through which an alert's `routes` reach the destination (address) `id`: first in the
+    /// old configuration, then in the new one.
     pub fn outlets(&self, id: usize, routes: &Routes<'_>) -> [Vec<&Outlet<'c>>; 2] {
         [0, 1].map(|side| routes[side].iter().filter_map(|route| self.outlet(id, side, &route.receiver)).collect())
     }
 
-    /// Returns the routes of `alert` in the old (`side` 0) or the new (`side` 1) configuration.
+    /// Returns the routes that `alert` matches in the old (`side` 0) or the new (`side` 1) configuration.
     ///
-    /// `NotificationUndelivered` gets only its fallback routes, since Carillon does not raise it without one. Its label
-    /// `receiver` must have the receiver's name in the new configuration.
+    /// For `NotificationUndelivered`, only routes meant for that alert count, since Carillon does not raise it without
+    /// one. Its label `receiver` must name the failing receiver as the new configuration calls it.
     pub fn routes(&self, side: usize, alert: &Labels) -> Vec<&Route> {
         let router = &self.routers[side];
         if !is_undelivered_alarm(alert) {
@@ -158,7 +167,8 @@ impl<'c> Destinations<'c> {
         routes
     }
 
-    /// Returns the old and the new routes of `alert`, grouped by the id of the destination that they lead to.
+    /// Returns the routes that `alert` matches in the old and the new configuration, grouped by the id of the
+    /// destination (address) that they send to.
     pub fn reached_by(&self, alert: &Labels) -> BTreeMap<usize, Routes<'_>> {
         let mut found: BTreeMap<usize, Routes<'_>> = BTreeMap::new();
         for side in [0, 1] {
@@ -171,8 +181,9 @@ impl<'c> Destinations<'c> {
         found
     }
 
-    /// If the destination `id` exists only in the new configuration, returns an earlier integration of the same
-    /// receiver that has the same address. `None` if there is no such duplicate, or if secrets are masked.
+    /// Checks whether the newly added integration of destination `id` sends to the same address as an earlier
+    /// integration of its receiver, and returns that earlier one. Always `None` if `id` is not new, or if secrets are
+    /// masked.
     pub fn repeated_by(&self, id: usize) -> Option<&Outlet<'c>> {
         let [old, new] = &self.all[id];
         if self.is_masked || !old.is_empty() {
@@ -184,8 +195,8 @@ impl<'c> Destinations<'c> {
         earlier.filter_map(|other| self.outlet(*other, 1, added.receiver)).find(|other| other.is_twin_of(added))
     }
 
-    /// Returns the new name of the receiver `old` if it was renamed: `old` is gone, and a new receiver has exactly its
-    /// destinations.
+    /// Returns the new name of the receiver `old` if it was renamed: the new configuration lacks `old`, and has a new
+    /// receiver that sends to exactly the same addresses.
     pub fn new_name(&self, old: &str) -> Option<&'c str> {
         if self.configs[1].receiver(old).is_some() {
             return None;
@@ -202,7 +213,8 @@ impl<'c> Destinations<'c> {
 
 struct Pairing<'c> {
     paired: Vec<Destination<'c>>,
-    /// The old and the new integrations that have not been paired yet.
+    /// The integrations of the old and of the new configuration for which no counterpart in the other one has been
+    /// found yet.
     left: [Vec<Outlet<'c>>; 2],
 }
 
@@ -221,8 +233,9 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Pairs the remaining integrations of the same receiver and kind, whose address has changed, as when an API key is
-    /// replaced. If two different addresses have become one, one of them stays unpaired and counts as lost.
+    /// Pairs still unpaired old and new integrations that have the same receiver and kind but another address, as when
+    /// an API key is replaced. If two different addresses have become one, one of them stays unpaired and counts as
+    /// lost.
     fn pair_new_addresses(&mut self) {
         for old in std::mem::take(&mut self.left[0]) {
             let is_merged = |new: &Outlet<'c>| {
@@ -237,8 +250,8 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Adds each unpaired integration to the destination that has its address. This recognises receivers that were
-    /// copied, or merged into one.
+    /// Adds each still unpaired integration to an existing pair of old and new integrations with the same address. This
+    /// recognises receivers that were copied, or merged into one.
     fn join_copies(&mut self) {
         for side in [0, 1] {
             for outlet in std::mem::take(&mut self.left[side]) {
@@ -250,8 +263,9 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Returns the id of the only destination that has the address of `copy` in the other configuration. An address
-    /// that several destinations share, or that comes from a variable, may be a dummy, and gives `None`.
+    /// Returns the index of the already paired integrations that have the same address as `copy` in the other
+    /// configuration (`side` is 0 if `copy` is old, 1 if new). Returns `None` if several pairs have that address or it
+    /// comes from a variable, because it may then be a dummy.
     fn original_of(&self, copy: &Outlet<'c>, side: usize) -> Option<usize> {
         let has_address = |id: &usize| self.paired[*id][1 - side].iter().any(|other| other.has_same_address(copy));
         let mut ids = (0..self.paired.len()).filter(has_address);

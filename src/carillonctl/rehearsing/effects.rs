@@ -16,7 +16,7 @@ use crate::{
     config::{Config, Route},
 };
 
-/// The maximum number of receivers that one line names.
+/// The maximum number of receivers that one output line lists by name. Further ones are only counted.
 const NAMED_MAX: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -41,7 +41,8 @@ impl Weight {
     }
 }
 
-/// One consequence of a configuration change for one alert. Its text is `before`, `receiver` and `after`, joined.
+/// One consequence of a configuration change for one alert, such as `no longer sent to team slack[0]`. Its text is the
+/// concatenation of the fields `before`, `receiver` and `after`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Effect {
     pub weight: Weight,
@@ -120,12 +121,13 @@ impl Effects {
         self.0.entry(alert.clone()).or_default().insert(effect);
     }
 
-    /// Returns the alerts that have an effect other than `Harmless`.
+    /// Returns the alerts for which the configuration change has an effect that is not rated `Harmless`.
     pub fn failing(&self) -> impl Iterator<Item = &Labels> {
         self.0.keys().filter(|alert| self.fails(alert))
     }
 
-    /// Returns the number of alerts that have an effect with one of `weights`.
+    /// Returns the number of alerts for which the configuration change has an effect of one of the severities
+    /// `weights`.
     pub fn count(&self, weights: &[Weight]) -> usize {
         self.0.values().filter(|effects| effects.iter().any(|effect| weights.contains(&effect.weight))).count()
     }
@@ -134,13 +136,13 @@ impl Effects {
         self.0.get(alert).and_then(BTreeSet::first).is_some_and(|worst| worst.weight != Weight::Harmless)
     }
 
-    /// Whether `alert` has an effect that is neither harmless nor only a change of timing.
+    /// Whether the configuration change has an effect on `alert` that is neither harmless nor only a change of timing.
     pub fn goes_elsewhere(&self, alert: &Labels) -> bool {
         self.0.get(alert).into_iter().flatten().any(|effect| effect.weight != Weight::Harmless && !effect.is_timing)
     }
 
-    /// Formats each distinct effect once, the worst first, with its receivers and the example alert that has the fewest
-    /// labels.
+    /// Formats a summary of the configuration change's effects, the worst first. Equal effects are printed once, with
+    /// their receivers and, as an example, the affected alert with the fewest labels.
     pub fn folded(&self) -> String {
         let mut equal: BTreeMap<_, Vec<(&Labels, &Effect)>> = BTreeMap::new();
         for (alert, effects) in &self.0 {
@@ -163,8 +165,8 @@ impl Effects {
         text
     }
 
-    /// Adds the effects on the later notifications of `alert`: a "resolved" that is no longer sent, or another repeat
-    /// interval, which is harmful only for a heartbeat.
+    /// Records how the configuration change affects the follow-up notifications of `alert`: a "resolved" is no longer
+    /// sent, or the repeat interval differs. Slower repeats count as harmful only for a heartbeat such as `Watchdog`.
     pub fn add_ends_and_heartbeats(&mut self, destinations: &Destinations<'_>, alert: &Labels) {
         for (id, routes) in destinations.reached_by(alert) {
             if let Some(effect) = other_repeats(destinations.configs[0], &routes, alert) {

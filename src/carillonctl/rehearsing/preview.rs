@@ -98,7 +98,8 @@ pub async fn run(args: &PreviewArgs, context: &Context, out: &mut dyn Write) -> 
     if has_failed { Err(CtlError::AlreadyPrinted) } else { Ok(()) }
 }
 
-/// Runs `script` in virtual time, and returns its notifications without repeats, sorted by receiver and integration.
+/// Simulates the alert in `script` with the configuration `loaded`, in virtual time. Returns the first firing and the
+/// resolved notification of each integration, sorted by receiver and integration.
 fn first_and_resolved(loaded: &Loaded, script: &Script, context: &Context) -> Result<Vec<Sent>, CtlError> {
     let mut all = Vec::new();
     rehearsal::rehearse(loaded, context.mode, script, |event| {
@@ -123,7 +124,8 @@ fn to_json(sent: &Sent, rendered: &Result<Rendered, String>) -> serde_json::Valu
     })
 }
 
-/// Prints one message. `file` is where its HTML was saved.
+/// Prints the `rendered` message of the notification `sent`, or why it would fail. `file` is where the HTML of a mail
+/// was saved.
 fn print(
     sent: &Sent,
     rendered: &Result<Rendered, String>,
@@ -163,7 +165,8 @@ fn only_to(name: &str, loaded: Loaded) -> Result<Loaded, CtlError> {
     Ok(Loaded { config: Arc::new(Config { route: Arc::new(route), ..(*loaded.config).clone() }), ..loaded })
 }
 
-/// Returns a script in which one alert fires until each of `routes` has notified of it, and then resolves.
+/// Returns the scenario that `preview` simulates: one alert fires until each of `routes` has notified of it, and then
+/// resolves.
 fn script(routes: &[&Route], labels: Labels, annotations: Labels, now: Time) -> Script {
     let longest = |of: fn(&Route) -> std::time::Duration| {
         routes.iter().map(|route| delta(of(route)).min(TimeDelta::days(31))).max().unwrap_or_default()

@@ -16,7 +16,7 @@ use crate::{
     template::{TemplateError, Templates},
 };
 
-/// The time limit for the dry run of one integration, in case the integration blocks.
+/// The time limit for rendering one integration's message without sending it, in case the integration blocks.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The line break and indent inside a value that has several lines.
 const INDENTED_LINE: &str = "\n    ";
@@ -40,7 +40,7 @@ pub struct Renderer<'l> {
 }
 
 impl<'l> Renderer<'l> {
-    /// Loads the templates of `loaded`.
+    /// Creates a renderer for the messages of the configuration `loaded`, and reads its template files.
     ///
     /// # Errors
     /// A template file is invalid.
@@ -48,14 +48,15 @@ impl<'l> Renderer<'l> {
         Ok(Renderer { loaded, templates: Templates::load(&loaded.config.templates)? })
     }
 
-    /// Returns why the message of `sent` cannot be built as configured, or `None` if it can.
+    /// Returns why the message for the simulated notification `sent` cannot be built as configured, or `None` if it
+    /// can.
     pub async fn failure(&self, sent: &Sent) -> Option<String> {
         // A failure to create the integration is not reported, since certificates may exist only on the server.
         let notifier = self.notifier(sent).ok()?;
         self.dry_run(notifier, sent).await.map_or_else(Some, |rendered| rendered.fault)
     }
 
-    /// Renders the message of `sent` in a dry run of its integration.
+    /// Renders the message for the simulated notification `sent`, by running its integration without sending anything.
     ///
     /// # Errors
     /// The integration would fail before it sends.
@@ -107,7 +108,8 @@ fn without_markup(html: &str) -> String {
     html_to_text(&breaks.iter().fold(html.to_owned(), |html, tag| html.replace(tag, &format!("<br>{tag}"))))
 }
 
-/// Decodes `raw`, the request of a dry run, into readable text. Also returns the HTML part if the request is a mail.
+/// Decodes `raw`, the request that an integration would send, into readable text. Also returns the HTML part if the
+/// request is a mail.
 fn readable(raw: &str) -> (String, Option<String>) {
     let (head, body) = raw.split_once("\n\n").unwrap_or((raw, ""));
     let first = head.lines().next().unwrap_or_default();

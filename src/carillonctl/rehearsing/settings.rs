@@ -20,13 +20,14 @@ pub fn path_of(integration: &IntegrationConfig) -> String {
     format!("{}_configs[{}]", integration.kind, integration.index)
 }
 
-/// Returns the keys whose values differ between `old` and `new`. A key that both have is returned twice.
+/// Returns the keys whose values differ between an integration's `old` and `new` settings. A changed key that is set in
+/// both is returned twice.
 pub fn changed<'k>(old: &'k Keys, new: &'k Keys) -> impl Iterator<Item = &'k String> {
     old.keys().chain(new.keys()).filter(move |key| old.get(*key) != new.get(*key))
 }
 
-/// Returns the settings of all integrations of `loaded`, including secrets. A path below the directory of one of
-/// `files` is made relative, since the old file is often a copy in another directory.
+/// Returns the settings of all integrations of `loaded`, including secrets. `files` are the compared configuration
+/// files. Paths below their directories are made relative, since the old file is often a copy in another directory.
 pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {
@@ -42,7 +43,8 @@ pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     values
 }
 
-/// Strips from `value` the longest directory of `files` that it begins with.
+/// Makes the path `value` relative to the deepest directory that contains both it and one of the configuration `files`.
+/// Any other value is returned unchanged.
 fn relative<'v>(value: &'v str, files: &[PathBuf]) -> &'v str {
     let folders = files.iter().filter_map(|file| file.parent()?.to_str()).filter(|folder| !folder.is_empty());
     let rests = folders.filter_map(|folder| value.strip_prefix(folder)?.strip_prefix('/'));

@@ -1,4 +1,5 @@
-//! Finds the messages that the old configuration can build and the new one cannot.
+//! Finds the notification messages that the old configuration can render and the new one cannot, as when a changed
+//! template fails.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,9 +23,11 @@ use crate::{
     config::{Loaded, Route},
 };
 
-/// The maximum number of alerts that are rendered for each combination of destination, receivers and grouping.
+/// The maximum number of alerts whose messages are rendered as samples, among alerts that have the same address,
+/// receivers and `group_by` labels.
 const SAMPLES_MAX: usize = 3;
-/// The values for labels that a sample alert is given. They are valid as a recipient, as a channel and in a URL.
+/// Made-up values for the `group_by` labels of sample alerts. A template may put a label anywhere, so they are valid as
+/// a mail recipient, as a channel and in a URL.
 const VALUES: [&str; 2] = ["one@example.org", "other@example.org"];
 
 /// Identifies a message by its alert, the id of its destination, and whether it is a firing notification.
@@ -33,8 +36,8 @@ type Message = (Labels, usize, bool);
 /// For each message that cannot be built, the name of its receiver and integration, and the error.
 type Failures = BTreeMap<Message, (String, String)>;
 
-/// Adds an effect for each message that the old configuration can build and the new one cannot. Only a sample of
-/// `alerts` is rendered.
+/// Records in `effects` each notification message that the old configuration can render and the new one cannot. Only a
+/// sample of `alerts` is rendered.
 ///
 /// # Errors
 /// The server would refuse one of the configurations.
@@ -63,10 +66,10 @@ pub async fn add_to(
     Ok(())
 }
 
-/// Returns the sample alerts to render, each mapped to the one of `alerts` that it stands for.
+/// Builds the sample alerts whose messages are rendered, each mapped to the one of `alerts` that it was made from.
 ///
-/// Templates rely on the common labels of a group. So the samples have all `group_by` labels, and differ in the labels
-/// that only the old configuration groups by.
+/// Templates rely on the labels that a group has in common. So each sample gets all `group_by` labels. Extra samples
+/// vary each label that only the old configuration groups by, since that label may no longer be common.
 fn samples<'a>(destinations: &Destinations<'_>, alerts: &'a BTreeSet<Labels>) -> BTreeMap<Labels, &'a Labels> {
     let mut samples = BTreeMap::new();
     let mut counts = BTreeMap::new();
@@ -106,7 +109,8 @@ fn sent(loaded: &Loaded, samples: &BTreeMap<Labels, &Labels>, context: &Context)
     first_messages(loaded, samples.keys().map(firing).collect(), context)
 }
 
-/// Returns the notifications that `loaded` sends if all `firings` start at once and then resolve, with nothing muted.
+/// Simulates the configuration `loaded` with all alerts in `firings` starting at once and then resolving, and nothing
+/// muted. Returns the notifications that it would send.
 pub(super) fn first_messages(
     loaded: &Loaded,
     mut firings: Vec<Firing>,

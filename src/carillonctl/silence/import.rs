@@ -58,7 +58,8 @@ fn read_input(args: &SilenceImportArgs) -> Result<Vec<u8>, CtlError> {
     Ok(text)
 }
 
-/// Posts one silence. Returns its id from the file, and the id that the server gave it or the error.
+/// Posts one imported `silence`, as a new one if `force` is set or the server does not know its id. Returns the id that
+/// it had in the file, and the id from the server or the error.
 async fn import(server: &Server, silence: Value, force: bool) -> (String, Result<String, ServerError>) {
     let id = silence.get("id").and_then(Value::as_str).unwrap_or_default().to_owned();
     let mut silence = posted(&silence);

@@ -13,22 +13,26 @@ use crate::{
 #[derive(Default)]
 pub struct EarlierRoutes<'r> {
     all: Vec<EarlierRoute<'r>>,
-    /// For each key, the ascending indexes into `all` of the routes stored under it. A route is stored under the keys
-    /// of its rarest matcher only.
+    /// A lookup table that avoids comparing each route with all earlier siblings. The values are ascending indexes into
+    /// `all`. A route is listed only under the keys of its rarest matcher.
     by_key: HashMap<IndexKey<'r>, Vec<usize>>,
 }
 
-/// A key by which earlier routes are looked up: something that a later route must have to imply one of their matchers.
+/// A lookup key for finding the earlier sibling routes that might take all alerts of a later route. Keys are made from
+/// matchers, and only routes that share a key are compared in full.
 #[derive(PartialEq, Eq, Hash)]
 enum IndexKey<'r> {
     Nothing,
-    /// A matcher on this label that has this value, or lists it among its literal alternatives.
+    /// The lookup key for a matcher's label name and its value, or one of the literal alternatives of a regex like
+    /// `a|b`.
     Text(&'r str, &'r str),
-    /// Any matcher on this label that matches only literal values.
+    /// The lookup key, by label name, for all matchers that accept only a fixed list of values, such as `x="a"` or
+    /// `x=~"a|b"`.
     Literals(&'r str),
 }
 
-/// Returns the keys for `condition`. Every matcher that implies `condition` has at least one of them.
+/// Returns the lookup keys under which a route with the matcher `condition` is indexed. Any matcher that implies
+/// `condition` is looked up by at least one of these keys.
 fn index_keys(condition: &Matcher) -> Vec<IndexKey<'_>> {
     let name = condition.name();
     match condition.literals() {

@@ -1,5 +1,5 @@
 //! Warns of fallback routes that would notify nobody. A fallback route is a route for `NotificationUndelivered`, the
-//! alert that Carillon raises when a receiver keeps failing. The route is said to watch that receiver.
+//! alert that Carillon raises when a receiver keeps failing.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -25,7 +25,7 @@ struct Remark {
     advice: &'static str,
 }
 
-/// The remarks by route id.
+/// The warnings about routes for `NotificationUndelivered`, by route id.
 type Remarks = HashMap<Arc<str>, Remark>;
 
 impl Lint<'_> {
@@ -51,8 +51,8 @@ impl Lint<'_> {
     }
 }
 
-/// Returns a remark for each fallback route whose receiver has no integration, or that watches only another fallback's
-/// receiver.
+/// Returns a warning for each route for `NotificationUndelivered` (a fallback route) that would notify nobody. Either
+/// its receiver has no integration, or it covers only the failures of another fallback route's receiver.
 fn silent_fallbacks(config: &Config) -> Remarks {
     let router = Router::new(&config.route);
     let possible = Watched::possible(config, &router);

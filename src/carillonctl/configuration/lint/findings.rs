@@ -19,7 +19,8 @@ impl Lint<'_> {
         self.notes.push(Note { kind: Some(kind), line, path: path.to_owned(), what, allowed: advice.to_owned() });
     }
 
-    /// Returns `path.key` if the file has that key, else `path`.
+    /// Returns the YAML path at which to report a warning: `path.key` if the configuration file has that key, else
+    /// `path`.
     pub fn at(&self, path: &str, key: &str) -> String {
         let with_key = format!("{path}.{key}");
         if self.lines.contains_key(&*with_key) { with_key } else { path.to_owned() }

@@ -1,4 +1,4 @@
-//! Warnings about a single matcher.
+//! Warns of matchers with a probable typo, and of regular expressions that match every value.
 
 use super::findings::Lint;
 use crate::{
@@ -7,8 +7,8 @@ use crate::{
 };
 
 impl Lint<'_> {
-    /// Warns of probable typos in `matchers`, and of regular expressions that match everything. `key` is the list that
-    /// the advice names, such as `source_matchers`.
+    /// Warns of probable typos in `matchers`, and of regular expressions that match everything. `key` is the YAML key
+    /// of the matcher list, such as `source_matchers`, for use in the advice.
     pub(super) fn matchers(&mut self, matchers: &[Matcher], path: &str, key: &str) {
         let at = self.at(path, "matchers");
         for matcher in matchers {

@@ -1,5 +1,6 @@
-//! Warns of a route whose flushes can miss its active hours day after day, so that nothing is sent. A group is flushed
-//! every `group_interval`, counted from its first alert, and not when a time interval begins or ends.
+//! Warns of a route whose flushes can miss its active hours day after day, so that nothing is sent. This can happen
+//! because a group is flushed every `group_interval`, counted from its first alert, and not when a time interval
+//! begins.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -19,13 +20,15 @@ use crate::{
 };
 
 const DAY: i64 = 24 * 60 * 60;
-/// The minimum number of consecutive missed days for a warning. A route that misses fewer merely sends late.
+/// On how many consecutive days a route's flushes must miss its active hours before a warning is given. A route that
+/// misses fewer days merely sends late.
 const MISSED_DAYS_MIN: usize = 7;
-/// How far ahead the check looks. It is long enough for monthly hours to be missed `MISSED_DAYS_MIN` times.
+/// How far ahead to look for active hours that a route's flushes miss. It is long enough for hours that occur once a
+/// month to be missed `MISSED_DAYS_MIN` times.
 const HORIZON: TimeDelta = TimeDelta::days(250);
 
-/// The longest gap, in seconds, that is ignored, because people write a whole day as 00:01 to 23:59. Such a gap neither
-/// splits a window nor counts as a window between two mute intervals.
+/// The longest gap between two time ranges, in seconds, across which they count as one range. People write a whole day
+/// as 00:01 to 23:59, and mean no pause at midnight, whether in active or in mute intervals.
 const MIDNIGHT_GAP: i64 = 120;
 
 /// A time range in which a route may notify, in seconds since the start of the current day (UTC).
@@ -71,8 +74,8 @@ fn can_be_muted_and_notifies(config: &Config, route: &Route) -> bool {
     has_intervals && has_integrations && keeps_alerts
 }
 
-/// If the flushes of `route` can keep missing its windows, returns the median length of the windows that are shorter
-/// than `group_interval`. Otherwise returns `None`.
+/// Checks whether the flushes of `route` can keep missing the periods in which its time intervals let it notify. If so,
+/// returns the median length of those periods that are shorter than `group_interval`.
 fn missed_window(config: &Config, route: &Route, now: Time) -> Option<Duration> {
     let interval = delta(route.group_interval).num_seconds().max(1);
     let windows = windows(config, route, now);

@@ -50,8 +50,8 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> V
 }
 
 impl Lint<'_> {
-    /// Checks `route` and all routes below it. `above` has the matchers of its ancestors, or is `None` if those
-    /// contradict each other.
+    /// Runs the route checks on `route` and all routes below it. `above` has the matchers of its ancestors, or is
+    /// `None` if those matchers contradict each other.
     fn route(
         &mut self,
         route: &Route,
@@ -89,8 +89,8 @@ impl Lint<'_> {
         }
     }
 
-    /// Returns the matchers of `route` together with those `above` it. If they contradict each other, warns that the
-    /// route is unreachable and returns `None`.
+    /// Returns all matchers that an alert must satisfy to reach `route`: its own, and those of its ancestors in
+    /// `above`. If they contradict each other, warns that the route is unreachable and returns `None`.
     fn reachable<'m>(&mut self, route: &'m Route, above: &[&'m Matcher], path: &str) -> Option<Vec<&'m Matcher>> {
         let at = self.at(path, "matchers");
         if let Some(found) = Contradiction::among(route.matchers.iter()) {
@@ -111,8 +111,8 @@ impl Lint<'_> {
         Some(in_force)
     }
 
-    /// Checks `repeat_interval` and `group_interval` in the route that changes them, not in each child that inherits
-    /// them.
+    /// Warns of a problematic `repeat_interval` or `group_interval` of `route`. Values that it inherits from `parent`
+    /// are skipped, so that the warning is not repeated for each child.
     fn intervals(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
         let inherits_group = parent.is_some_and(|parent| parent.group_interval == route.group_interval);
         let inherits_repeat = parent.is_some_and(|parent| parent.repeat_interval == route.repeat_interval);
@@ -198,8 +198,8 @@ impl Lint<'_> {
         }
     }
 
-    /// Warns of a time interval with `times` in one item and working days in another, which matches either instead of
-    /// both. Nights in one item and weekends in another are intended, and get no warning.
+    /// Warns of a time interval that has `times` in one list item and working days in another. It then matches if
+    /// either item does, although both were probably meant. Nights in one item and weekends in another get no warning.
     fn time_intervals(&mut self, config: &Config, places: &[Place]) {
         let has_dates = |spec: &Spec| spec.days_of_month.is_some() || spec.months.is_some() || spec.years.is_some();
         let is_hours = |spec: &Spec| spec.times.is_some() && spec.weekdays.is_none() && !has_dates(spec);

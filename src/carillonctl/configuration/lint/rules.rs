@@ -17,8 +17,9 @@ impl Lint<'_> {
         }
     }
 
-    /// Warns of a rule without a target, unless it has both a source and `equal`, which is the usual way to mute all
-    /// alerts of a host or cluster. A rule with only a target mutes that target permanently, which is usual too.
+    /// Warns of an inhibition rule without target matchers. A rule that has both source matchers and `equal` gets no
+    /// warning, since that is the usual way to mute all alerts of a host or cluster. Nor does a rule with only target
+    /// matchers, which is a usual way to mute them permanently.
     fn missing_target(&mut self, rule: &InhibitRule, path: &str) {
         if !rule.target.is_empty() {
             return;

@@ -25,13 +25,15 @@ use crate::{
 #[derive(Default)]
 pub struct Comparison {
     pub effects: Effects,
-    /// The number of firings that nobody is notified of any more, by the value of the `--by` labels and by reason.
+    /// How many past firings of alerts were notified with the old configuration, but reach nobody with the new one. The
+    /// key is the values of the `--by` labels, and the reason.
     lost: BTreeMap<(String, String), usize>,
-    /// The number of firings that at least one integration is no longer notified of.
+    /// How many past firings of alerts reach some integration with the old configuration, but not with the new one.
     partly_lost: usize,
-    /// The longest extra delay of each firing that some integration is notified of later than before.
+    /// One entry for each past firing that the new configuration notifies later than the old one: its longest extra
+    /// delay at any integration.
     delays: Vec<Duration>,
-    /// The number of firings that are notified only with the new configuration.
+    /// How many past firings of alerts are notified with the new configuration, but not with the old one.
     added: usize,
 }
 
@@ -99,7 +101,8 @@ impl Comparison {
         }
     }
 
-    /// Returns the longest of `delays`, rounded down to whole seconds.
+    /// Returns the longest extra delay that the new configuration causes for a notification, rounded down to whole
+    /// seconds.
     fn longest_delay(&self) -> Duration {
         Duration::from_secs(self.delays.iter().max().map_or(0, Duration::as_secs))
     }

@@ -1,4 +1,4 @@
-//! Turns the times at which a series of `ALERTS` appears and vanishes into firings.
+//! Reconstructs when an alert fired from the times at which its series in Prometheus's `ALERTS` appears and vanishes.
 //!
 //! A query sees a sample only for Prometheus's lookback time, so the series of a rule with a longer interval vanishes
 //! between evaluations. Such gaps are closed, since an alert cannot end or begin again sooner than one interval of its
@@ -11,7 +11,7 @@ use crate::base::clock::Time;
 pub struct Episodes {
     /// The evaluation interval of the alert's rule. Zero if it is not known.
     interval: TimeDelta,
-    /// The step of the range queries, which is the precision of all times.
+    /// The step of the range queries to Prometheus, which limits how precisely the alert's starts and ends are known.
     step: TimeDelta,
     appeared: Time,
     vanished: Time,
@@ -24,7 +24,8 @@ impl Episodes {
         Episodes { interval, step, appeared: Time::default(), vanished: Time::default(), firings: Vec::new() }
     }
 
-    /// Records that the series appears or vanishes at `at`. Calls must be in order of time.
+    /// Updates the alert's firing periods, given that its `ALERTS` series appears or vanishes at `at`. Calls must be in
+    /// order of time.
     pub fn add(&mut self, at: Time, appears: bool) {
         if appears { self.appear(at) } else { self.vanish(at) }
     }

@@ -132,7 +132,8 @@ pub async fn run(args: &ReplayArgs, context: &Context, out: &mut dyn Write) -> R
     verdict(&comparison, has_compared)
 }
 
-/// Decides the result for `--exit-code`: an error if a receiver is worse off, or if no firing was compared.
+/// Decides the result of `replay --exit-code`. Fails if the new configuration treats a receiver worse, as by losing or
+/// delaying a notification, or if there was no notified alert to compare (`has_compared` is false).
 fn verdict(comparison: &Comparison, has_compared: bool) -> Result<(), CtlError> {
     match comparison.effects.failing().count() {
         0 if has_compared => Ok(()),
@@ -143,8 +144,8 @@ fn verdict(comparison: &Comparison, has_compared: bool) -> Result<(), CtlError> 
     }
 }
 
-/// Loads the one or two configuration files. With two, receivers that were renamed get their new names in the old file
-/// too.
+/// Loads the one or two configuration files to replay. If the second file renames a receiver, the first configuration
+/// gets the new name too, so that the receiver can be compared.
 fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlError> {
     let mut files = args.files.iter().map(|path| loading::load(path, context)).collect::<Result<Vec<_>, _>>()?;
     if (files.len() == 1 && args.exit_code) || (files.len() == 2 && args.period.csv) {
@@ -158,8 +159,9 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
     Ok(files)
 }
 
-/// Returns the time range to simulate: `from` to `until` with a margin on each side. Without the margins, alerts that
-/// were firing already would look new, and the last alerts would look lost.
+/// Returns the time range to simulate: `from` to `until`, widened on each side according to the route timers of
+/// `files`. Otherwise alerts that were firing already would look new, and the last alerts would look as if never
+/// notified.
 fn with_margins(files: &[Loaded], from: Time, until: Time) -> (Time, Time) {
     let longest = |of: fn(&Route) -> Duration| {
         let routes = files.iter().flat_map(|file| file.config.route.all_routes());

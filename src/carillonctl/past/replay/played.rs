@@ -1,4 +1,5 @@
-//! Replays the alerts with one configuration, and records which integration was notified of which firing.
+//! Runs past alerts through one configuration in virtual time, and records which integration was notified of which
+//! alert, and when.
 
 use std::{collections::HashMap, ops::ControlFlow, sync::Arc};
 
@@ -26,7 +27,8 @@ use crate::{
 /// An integration, identified by its receiver's name, its kind and its index.
 pub type Target = (Arc<str>, &'static str, usize);
 
-/// For each firing, identified by fingerprint and start, the time of its first notification to each integration.
+/// For each past firing of an alert, identified by fingerprint and start, when each integration was first notified of
+/// it.
 type Notified = HashMap<(Fingerprint, Time), Vec<(Target, Time)>>;
 
 /// The notifications that one configuration would have sent in a replay.
@@ -39,8 +41,8 @@ pub struct Played<'l> {
 }
 
 impl Played<'_> {
-    /// Explains why this configuration does not send `firing` to a destination that got it through the old `receiver`.
-    /// `outlets` are the integrations that lead to that destination in this configuration.
+    /// Explains why this configuration does not send the alert `firing` to an address that the old configuration
+    /// reached through `receiver`. `outlets` are this configuration's integrations with that address.
     pub fn reason(&self, firing: &Firing, receiver: &str, outlets: &[Outlet<'_>]) -> String {
         let routes = self.router.targets(&firing.labels);
         let leading_there = routes.iter().filter(|route| outlets.iter().any(|one| *one.receiver == *route.receiver));
@@ -107,7 +109,8 @@ pub fn play<'l>(
     })
 }
 
-/// Adds the time of `sent` to `notified` for each firing alert that its integration had not been notified of.
+/// Records in `notified` the time of the notification `sent` for each firing alert in it, unless the same integration
+/// was notified of that firing before.
 fn note_first(notified: &mut Notified, sent: &Sent) {
     let notification = &sent.notification;
 

@@ -1,5 +1,5 @@
-//! Reads past firings from the series `ALERTS` of a Prometheus. The queries return only the times at which firings
-//! begin and end.
+//! Reads when alerts fired in the past from a Prometheus's series `ALERTS`. The queries return only the times at which
+//! alerts begin and end.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ use crate::{
 const FIRING: &str = r#"ALERTS{alertstate="firing"}"#;
 /// The maximum number of steps in one range query. Prometheus allows 11,000.
 const STEPS_MAX: i32 = 5760;
-/// The minimum number of steps to which a range query is halved when Prometheus finds it too large.
+/// A range query that Prometheus rejects as too large is retried with half as many steps, but not with fewer than this.
 const STEPS_MIN: i32 = 45;
 pub const FIRINGS_MAX: usize = 250_000;
 
@@ -33,7 +33,7 @@ pub struct Source<'s> {
     pub url: &'s str,
     pub globals: &'s Globals,
     pub step: TimeDelta,
-    /// The warnings collected so far about data that may be missing or wrong.
+    /// The warnings for the user, collected so far, about Prometheus data that may be missing or wrong.
     pub warnings: Vec<String>,
 }
 
@@ -60,7 +60,7 @@ struct Series {
 
 #[derive(Deserialize)]
 struct RuleGroup {
-    /// The group's evaluation interval, in seconds.
+    /// The rule group's evaluation interval, in seconds.
     interval: f64,
     rules: Vec<Rule>,
 }
@@ -142,8 +142,8 @@ impl Source<'_> {
         groups
     }
 
-    /// Returns the firings between `from` and `until`, with the labels that Alertmanager would get. `labels` are
-    /// additional external labels. `progress` advances once for each hour that was read.
+    /// Returns each period between `from` and `until` in which an alert fired, with the labels that Alertmanager would
+    /// get. `labels` are additional external labels. `progress` advances once for each hour that was read.
     ///
     /// # Errors
     /// A request fails, or there are more than `limit` firings.
@@ -263,8 +263,8 @@ fn interval(groups: &[RuleGroup], alert: &Labels) -> TimeDelta {
     TimeDelta::seconds(intervals.min().unwrap_or_default().into())
 }
 
-/// Returns the firings of one series with relabelled `labels`, or nothing if relabelling drops the alert. An end after
-/// `until` is only a guess, so that firing stays open.
+/// Converts `episodes`, the periods in which the alert with `labels` fired, to `Firing`s with relabelled labels.
+/// Returns nothing if relabelling drops the alert. An end after `until` is only a guess, so that firing gets no end.
 fn firings(relabeling: &Relabeling, labels: &Labels, episodes: &Episodes, until: Time) -> Vec<Firing> {
     let labels = relabeling.apply(labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect());
     let Some(labels) = labels.map(Labels::from_pairs).filter(|labels| !labels.is_empty()) else { return Vec::new() };

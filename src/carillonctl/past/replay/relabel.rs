@@ -133,8 +133,8 @@ impl Relabeling {
 }
 
 impl Rule {
-    /// Returns the labels that the rule sets, with an empty value for each label that it removes. `None` if it drops
-    /// the alert.
+    /// Returns the label changes that this relabelling rule makes to `labels`, as names and new values. An empty value
+    /// removes the label. Returns `None` if the rule drops the alert.
     fn changes(&self, regex: &Regex, labels: &LabelMap) -> Option<Vec<(String, String)>> {
         let get = |name: &String| labels.get(name).map_or("", String::as_str);
         let source = self.source_labels.iter().map(get).collect::<Vec<_>>().join(&self.separator);

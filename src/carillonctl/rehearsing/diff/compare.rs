@@ -1,4 +1,5 @@
-//! Finds what changes for each alert and destination: integrations, timers, grouping, time intervals and inhibition.
+//! Finds how a new configuration changes the notifications of each alert: integrations, timers, grouping, time
+//! intervals and inhibition.
 //!
 //! The effects are worked out from the routes, without running the pipeline. `tests/simulation/diff` checks them
 //! against runs of the pipeline. A `side` is 0 for the old configuration, and 1 for the new one.
@@ -26,7 +27,8 @@ use crate::{
     pipeline::Router,
 };
 
-/// The name used in messages when all pagers of an alert are compared together as one receiver.
+/// Stands in for a receiver's name in the output of `diff` when the finding is about whichever paging receiver gets an
+/// alert first.
 const QUICKEST_PAGER: &str = "its quickest pager";
 const LOSES_PAGER: &str = "loses its pager: ";
 
@@ -47,17 +49,20 @@ impl<'c> Comparison<'c> {
         Comparison { configs, destinations, pagers, delay_max, hours, now }
     }
 
-    /// Whether the receiver of `route` has an integration, and the route's time intervals ever let it notify.
+    /// Whether `route` can notify anybody: its receiver has an integration, and its time intervals do not always mute
+    /// it. `side` is 0 for the old configuration, 1 for the new one.
     pub fn reaches(&self, side: usize, route: &Route) -> bool {
         notifies(self.configs[side], route) && self.hours[side].is_ever_open(route)
     }
 
-    /// Whether the receiver of `route` is a pager, and the route's time intervals ever let it notify.
+    /// Whether `route` can page somebody: its receiver has a paging integration, and its time intervals do not always
+    /// mute it. `side` is 0 for the old configuration, 1 for the new one.
     pub fn pages(&self, side: usize, route: &Route) -> bool {
         self.pagers.has(side, &route.receiver) && self.hours[side].is_ever_open(route)
     }
 
-    /// Returns the old and the new routes of `alert` for which `count` is true.
+    /// Returns the routes that `alert` matches in the old and in the new configuration, filtered by `count`. That
+    /// predicate gets 0 with an old route, and 1 with a new one.
     fn routes(&self, alert: &Labels, count: impl Fn(usize, &Route) -> bool) -> Routes<'c> {
         [0, 1]
             .map(|side| self.destinations.routes(side, alert).into_iter().filter(|route| count(side, route)).collect())
@@ -88,7 +93,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Adds an effect for each of `alerts` whose quickest pager is gone, or is notified too late.
+    /// Records in `effects` each of `alerts` that the new configuration no longer sends to its quickest paging
+    /// integration, or pages for more than `--max-delay` later.
     pub fn add_paging(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let routes_of = |alert: &Labels| self.routes(alert, |side, route| self.pages(side, route));
         let mut known = HashMap::new();
@@ -108,8 +114,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Returns the effects by which paging gets worse: a lost pager, or else a delay. `routes` are an alert's old and
-    /// new routes to pagers.
+    /// Returns how the new configuration makes paging worse for an alert: a paging integration is lost, or else paging
+    /// is delayed or muted. `routes` are the alert's old and new routes to paging integrations.
     fn worse_pages(&self, routes: &Routes<'c>) -> Vec<Effect> {
         let lost = routes[0].iter().filter(|route| self.is_lost_pager(route, routes));
         let mut lost: Vec<_> = lost.map(|route| Effect::new(Weight::Pager, LOSES_PAGER, &route.receiver, "")).collect();
@@ -121,8 +127,9 @@ impl<'c> Comparison<'c> {
         self.times(QUICKEST_PAGER, routes).into_iter().filter(|effect| effect.weight == Weight::Worse).collect()
     }
 
-    /// Whether the pager of the old `route` is gone, and no other pager replaces it at some time at which it was the
-    /// quickest. An existing escalation with a longer `group_wait` is no replacement, however soon it follows.
+    /// Whether an alert loses the pager that its old `route` led to, without a replacement. Only times at which no
+    /// other old route paged sooner count. An existing escalation with a longer `group_wait` is no replacement, however
+    /// soon it follows. `old` and `new` are all the alert's routes to pagers.
     fn is_lost_pager(&self, route: &Route, [old, new]: &Routes<'c>) -> bool {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let is_same_pager = |before: &Route, after: &Route| !pagers(0, before).is_disjoint(&pagers(1, after));
@@ -142,9 +149,8 @@ impl<'c> Comparison<'c> {
         before.gap(before.open(&[route]).as_deref(), covered.as_deref()).is_some()
     }
 
-    /// Returns an effect for each pager integration that the receiver of the old `route` has lost, if the receiver
-    /// keeps others and gains none. It is unknown which of two webhooks wakes somebody, so the remaining one is no
-    /// replacement.
+    /// Reports each paging integration that the receiver of the old `route` has lost, provided that it keeps another
+    /// and gains none. The kept one is no replacement, because it is unknown which of two webhooks wakes somebody.
     fn lost_integrations(&self, route: &Route, routes: &Routes<'c>) -> Vec<Effect> {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let own = pagers(0, route);
@@ -162,7 +168,8 @@ impl<'c> Comparison<'c> {
         gone.map(|outlet| Effect::new(Weight::Pager, LOSES_PAGER, &outlet.name(), "")).collect()
     }
 
-    /// Returns the effects of changed timers and time intervals, which are the same for all alerts with these `routes`.
+    /// Returns how changed timers and time intervals affect the notifications to `receiver`. The result is the same for
+    /// all alerts with these old and new `routes`.
     fn times(&self, receiver: &str, routes: &Routes<'c>) -> Vec<Effect> {
         [self.timers(receiver, routes), self.hours(receiver, routes)].concat()
     }
@@ -195,8 +202,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Returns the effects if the destination `id` loses `alert`, gains it, or gets it through another receiver or list
-    /// index.
+    /// Reports if the destination (address) `id` no longer gets `alert` with the new configuration, newly gets it, or
+    /// gets it through another receiver or integration index.
     fn outlets(&self, id: usize, routes: &Routes<'c>, alert: &Labels) -> Vec<Effect> {
         let [old, new] = self.destinations.outlets(id, routes);
         let Some(former) = old.first() else {
@@ -211,8 +218,8 @@ impl<'c> Comparison<'c> {
         moved.map(|outlet| self.moved(former, outlet)).collect()
     }
 
-    /// Returns the effect for an integration that newly gets `alert`. It is harmless if the alert went to that receiver
-    /// before, or if the receiver had no integration.
+    /// Reports that the integration `outlet` gets `alert` only with the new configuration. This is rated harmless if
+    /// the alert went to that receiver before, or if the receiver had no integration.
     fn gained(&self, id: usize, outlet: &Outlet<'_>, alert: &Labels) -> Effect {
         let old = self.configs[0];
         let was_routed = self.destinations.routes(0, alert).iter().any(|route| *route.receiver == *outlet.receiver);
@@ -223,8 +230,8 @@ impl<'c> Comparison<'c> {
         Effect::new(weight, "now sent to ", &outlet.name(), twin.unwrap_or_default()).apart()
     }
 
-    /// Returns the effect for an integration whose receiver or index has changed. The notification log identifies an
-    /// integration by these two, so the reload may notify it again.
+    /// Reports that the integration `new` sends to the same address as `old` did, but has another receiver or index.
+    /// The notification log is keyed by receiver and index, so the reload may repeat notifications.
     fn moved(&self, old: &Outlet<'_>, new: &Outlet<'_>) -> Effect {
         if self.destinations.new_name(old.receiver) == Some(new.receiver) {
             let text = format!(" is the new name of {}; the reload notifies it again", old.receiver);
@@ -265,7 +272,7 @@ impl<'c> Comparison<'c> {
         found
     }
 
-    /// Returns an effect if changed grouping can delay `alert` by more than `--max-delay`.
+    /// Reports if the new configuration's grouping can delay `alert` by more than `--max-delay`.
     ///
     /// An alert that opens a group waits for `group_wait`, and one that joins a group for up to `group_interval`. So an
     /// alert may come later because it now shares a group with another alert, or no longer does.
@@ -338,7 +345,8 @@ impl<'c> Comparison<'c> {
         worse.into_iter().chain(opened).collect()
     }
 
-    /// Adds the effects of changed inhibition on `targets`, while they fire together with `sources`.
+    /// Records in `effects` which of `targets` are inhibited in only one of the two configurations, assuming that all
+    /// `targets` and `sources` fire together.
     pub fn add_inhibition(&self, effects: &mut Effects, targets: &[Labels], sources: &[Labels]) {
         let [old, new] =
             self.configs.map(|config| rehearsal::inhibitor(config, targets.iter().chain(sources), self.now));
@@ -372,8 +380,9 @@ impl<'c> Comparison<'c> {
     }
 }
 
-/// Example alerts for each route, by side and route id. There is one example for each distinct list of routes by which
-/// the route's alerts reach the same destination in the other configuration.
+/// Example alerts that take each route, for finding alerts that may share a group. The outer key is the configuration
+/// (0 is old, 1 is new) and the route's id. The inner key is the ids of the routes that the example takes to the same
+/// address in the other configuration.
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
 
 fn members<'c, 'a>(alerts: &'a BTreeSet<Labels>, routes_of: impl Fn(&Labels) -> Vec<Routes<'c>>) -> Members<'c, 'a> {
@@ -393,7 +402,7 @@ fn ids<'c>(routes: &Routes<'c>) -> [Vec<&'c str>; 2] {
     routes.each_ref().map(|routes| routes.iter().map(|route| &*route.id).collect())
 }
 
-/// Returns each of `routes` with its side: 0 for the old configuration, 1 for the new one.
+/// Flattens the old and the new `routes` into one sequence, each route tagged with 0 if it is old and 1 if it is new.
 fn with_sides<'c>(routes: &Routes<'c>) -> impl Iterator<Item = (usize, &'c Route)> {
     routes.iter().enumerate().flat_map(|(side, routes)| routes.iter().map(move |route| (side, *route)))
 }
@@ -415,7 +424,8 @@ fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>
     others
 }
 
-/// Returns how long `alert` may wait on the quickest of its `routes` if `other` is firing already.
+/// Returns the longest wait for the first notification of `alert` by any of its `routes`, if `other` is firing already.
+/// A route waits for `group_interval` if both alerts share a group, and else for `group_wait`.
 fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
     let routes_of_other = router.targets(other);
     let shares_group = |route: &Route| {
@@ -426,8 +436,8 @@ fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Label
     waits.min().unwrap_or_default()
 }
 
-/// Returns an effect if the group key of `alert` changes. The notification log identifies a group by its route's
-/// matchers and its group labels, so the reload notifies the alert again.
+/// Reports if the new configuration gives `alert` another group key, which consists of the route's matchers and the
+/// group labels. The notification log does not know the new key, so the reload notifies `receiver` again.
 fn reload(receiver: &str, [old, new]: &Routes<'_>, alert: &Labels) -> Option<Effect> {
     let is_known =
         |route: &&Route| old.iter().any(|old| old.key == route.key && group(old, alert) == group(route, alert));

@@ -23,7 +23,8 @@ use crate::{
     config::{Config, InhibitRule, Route},
 };
 
-/// The maximum number of generated alerts, and also of generated pairs for inhibition rules.
+/// The maximum number of example alerts that `diff` generates. The same limit applies to the pairs of alerts that it
+/// generates for inhibition rules.
 const ALERTS_MAX: usize = 50_000;
 
 #[derive(Default)]
@@ -31,13 +32,15 @@ pub struct Derived {
     pub alerts: BTreeSet<Labels>,
     /// Pairs of a target alert, and a source alert that may inhibit it.
     pub pairs: BTreeSet<(Labels, Labels)>,
-    /// Whether a search or size limit was reached, so that a difference may have been missed.
+    /// Whether generating example alerts hit a search or size limit, so that a difference between the configurations
+    /// may have been missed.
     pub is_cut_short: bool,
     /// A message for each label whose regular expressions were too large to compare.
     pub incomparable: Vec<String>,
 }
 
-/// The alerts that a route notifies of: those in `matching` that are in none of `taken`.
+/// The set of alerts that a route sends to its own receiver: those that match it, minus those that an earlier route or
+/// a child route takes.
 struct Region<'c> {
     route: &'c Route,
     /// The alerts that match the route and all its ancestors.
@@ -96,7 +99,8 @@ impl Derived {
     }
 }
 
-/// Returns the old and the new `regions` for whose routes `count` is true.
+/// Filters `regions`, which hold each route with its set of alerts, by the predicate `count`. Index 0 of the arrays is
+/// the old configuration and 1 the new one, and `count` gets that index with the route.
 fn filter_regions<'w, 'c>(
     regions: &'w [Vec<Region<'c>>; 2],
     count: impl Fn(usize, &Route) -> bool,
@@ -104,9 +108,10 @@ fn filter_regions<'w, 'c>(
     [0, 1].map(|side| regions[side].iter().filter(|region| count(side, region.route)).collect())
 }
 
-/// Returns the routes of the other configuration that could replace `route`, as lists of indexes into `others`. For
-/// each destination of `route`, one list has the routes to it, and one those that also send "resolved". If `route`
-/// leads to a pager, a further list has the routes to any pager.
+/// Returns the routes of the other configuration that could replace `route`, as lists of indexes into `others`.
+///
+/// Each address that `route` sends to gives two lists: the routes to that address, and those of them that also send
+/// "resolved". If `route` pages somebody, a further list has all routes that page.
 fn counterparts(
     route: &Route,
     side: usize,
@@ -136,8 +141,8 @@ fn counterparts(
     lists
 }
 
-/// Returns the labels in the `equal` lists of all inhibition rules, or nothing if both configurations have the same
-/// rules.
+/// Returns the labels in the `equal` lists of the inhibition rules of both `configs`. Returns nothing if the rules are
+/// unchanged.
 fn compared_labels(configs: [&Config; 2]) -> BTreeSet<&str> {
     let rules = || configs.into_iter().flat_map(|config| &config.inhibit_rules);
     if rules().all(|rule| configs.iter().all(|config| has_rule(config, rule))) {
@@ -161,8 +166,8 @@ impl Region<'_> {
 }
 
 impl Search<'_> {
-    /// Returns the regions of `route` and of all routes below it. `matching` has the alerts that match `route`, and
-    /// `before` the sets that earlier routes take.
+    /// Computes, for `route` and each route below it, the set of alerts that it sends to its own receiver. `matching`
+    /// has the alerts that match `route`, and `before` the sets of alerts that earlier routes take.
     fn regions<'c>(&self, route: &'c Route, matching: &Rc<AlertSet>, before: &[Rc<AlertSet>]) -> Vec<Region<'c>> {
         let mut before: Vec<_> =
             before.iter().filter(|set| self.space.first(&set.and(matching)).is_some()).cloned().collect();
@@ -182,8 +187,8 @@ impl Search<'_> {
         all
     }
 
-    /// Searches `within` for an alert that is in `region` and in none of `avoided`. Returns `None` if there is none, or
-    /// if the search reaches its limit, which sets `gave_up`.
+    /// Searches `within` for an alert that takes the route of `region`, and none of the routes of `avoided`. Returns
+    /// `None` if there is no such alert, or if the search reaches its step limit, which sets `gave_up`.
     fn find(&self, region: &Region<'_>, within: &AlertSet, avoided: &[&Region<'_>]) -> Option<AlertSet> {
         let mut open = vec![within.and(&region.matching)];
         for _ in 0..STEPS_MAX {
@@ -209,7 +214,8 @@ impl Search<'_> {
         None
     }
 
-    /// Returns an example alert of `region`, and one more for each label value that its route's matchers name.
+    /// Returns an example alert that takes the route of `region`, and one more for each label value that the route's
+    /// matchers name.
     fn examples(&self, region: &Region<'_>) -> Vec<AlertSet> {
         let mut sets = vec![(*region.matching).clone()];
         for label in &self.space.labels {
@@ -220,8 +226,9 @@ impl Search<'_> {
         sets.iter().filter_map(|set| self.find(region, set, &[])).collect()
     }
 
-    /// Returns alerts of `region` that the other configuration does not send to the same destination in an equally good
-    /// way. There is a search for each aspect, such as timers, time intervals and grouping.
+    /// Searches for alerts that take the route of `region`, but no equally good route to the same address in the other
+    /// configuration, whose routes are `others`. There is one search for each aspect of "equally good", such as timers,
+    /// time intervals and grouping.
     fn differences(
         &self,
         region: &Region<'_>,
@@ -265,13 +272,14 @@ impl Search<'_> {
         found
     }
 
-    /// Returns for each `old` region an alert that is in none of the `new` regions, if there is such an alert.
+    /// For each route in `old`, searches for an alert that takes this route but none of the routes in `new`. Returns
+    /// the alerts found.
     fn losses(&self, [old, new]: &[Vec<&Region<'_>>; 2]) -> Vec<AlertSet> {
         old.iter().filter_map(|region| self.find(region, &region.matching, new)).collect()
     }
 
-    /// Returns alerts that have lost their quickest pager, and now reach at most other, slower pagers. `old` and `new`
-    /// are the regions of the routes to pagers.
+    /// Searches for alerts that the new configuration no longer sends to their quickest paging integration, but at most
+    /// to slower ones. `old` and `new` have each configuration's routes that page, with their sets of alerts.
     fn left_to_escalations(&self, [old, new]: &[Vec<&Region<'_>>; 2], comparison: &Comparison<'_>) -> Vec<AlertSet> {
         let pagers = |side, region: &Region<'_>| comparison.pagers.of_receiver(side, &region.route.receiver);
 
@@ -294,8 +302,9 @@ impl Search<'_> {
         found
     }
 
-    /// Returns for each of `regions` a target alert and a source alert that inhibits it by `rule` but by none of
-    /// `others`, if there is such a pair.
+    /// Searches for pairs of a target and a source alert that show the effect of the inhibition `rule`: it inhibits the
+    /// target, and none of `others` does. Returns at most one pair for each route in `regions`, whose target takes that
+    /// route.
     fn pairs(&self, rule: &InhibitRule, others: &[Rule], regions: &[&Region<'_>]) -> Vec<(Labels, Labels)> {
         let space = &self.space;
         let rule = Rule::of(rule, space);

@@ -1,13 +1,14 @@
-//! Explains why a changed inhibition rule keeps an alert from its pager, in the cases where the edit does not make it
-//! obvious.
+//! Extra explanations that `diff` prints when a changed inhibition rule newly inhibits an alert, and the edit does not
+//! make the reason obvious.
 
 use crate::{
     alert::{Labels, label_set},
     config::{Config, InhibitRule, Route},
 };
 
-/// Returns a line of explanation if a rule of `old` spared `alert` only because `alert` and `source` both matched its
-/// source and its target. That is how a narrower rule can inhibit more. Otherwise returns an empty string.
+/// Explains why `source` did not inhibit `alert` in the `old` configuration, if the reason is that both alerts matched
+/// both sides of a rule. Narrowing the rule ends that exemption, so it inhibits more. Returns an empty string in other
+/// cases.
 pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     let has_spared = |rule: &InhibitRule| {
         let match_both_sides = [alert, source].iter().all(|it| rule.source.matches(it) && rule.target.matches(it));
@@ -22,8 +23,8 @@ pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     )
 }
 
-/// Returns a line that names the `route` by which an alert reached a pager, with advice for the case that the alert is
-/// a generated one that never occurs.
+/// Returns a line that says that a newly inhibited alert used to page somebody through `route`. It adds what to do if
+/// the alert is only an example that `diff` has generated, and never occurs.
 pub fn paging_route(old: &Config, route: &Route) -> String {
     let path = path_to(route, &old.route).unwrap_or_default();
     let matchers = if route.matchers.is_empty() { String::new() } else { format!(" {}", route.matchers.as_written()) };

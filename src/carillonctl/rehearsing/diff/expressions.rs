@@ -1,13 +1,16 @@
-//! Generates label values that tell regular expressions apart, because only some of the expressions on that label match
-//! them.
+//! Generates label values for the example alerts of `diff`. Each value matches only some of the regular expressions on
+//! its label, and so reveals how they differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{alert::matcher::Matcher, go::re2};
 
-/// Returns for each label the values that tell its old and new matchers apart. A label in `compared`, which inhibition
-/// rules need to be equal, gets a second value of each kind. Also returns a message for each label whose expressions
-/// are too large to compare.
+/// Generates, for each label with regex matchers, values that match different subsets of these matchers. `sides` has
+/// the matchers of the old and the new configuration. Also returns a message for each label whose expressions are too
+/// large to compare.
+///
+/// `compared` has the `equal` labels of inhibition rules. They get two values for each subset, so that two alerts can
+/// match alike and still differ.
 pub fn values<'c>(
     sides: &[Vec<&'c Matcher>; 2],
     compared: &BTreeSet<&str>,
@@ -32,7 +35,8 @@ pub fn values<'c>(
     (all, incomparable)
 }
 
-/// Returns values that tell the `old` and `new` patterns of one label apart, or `None` if the patterns are too large.
+/// Returns label values that each match another subset of the regular expressions in `old` and `new`, or `None` if the
+/// expressions are too large.
 fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<String>> {
     let all = Vec::from_iter(old.union(new).map(String::as_str));
     if let Some(values) = re2::distinguishing(&all) {
@@ -46,7 +50,8 @@ fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<
     beside_kept.or_else(|| re2::distinguishing(&changed))
 }
 
-/// Returns values that are not in `values`, but match the same patterns as one of them.
+/// Returns a second choice for each of the label `values`: a different string that matches the same regular expressions
+/// in `old` and `new`, where one exists.
 fn others_like(values: &[String], mut old: BTreeSet<String>, mut new: BTreeSet<String>) -> Vec<String> {
     let known = Vec::from_iter(values.iter().map(|value| regex::escape(value))).join("|");
     old.insert(known.clone());

@@ -1,5 +1,6 @@
-//! Finds the receivers that lose their fallback, which is the route that gets `NotificationUndelivered` when their
-//! notifications fail. To do so, `diff` compares that alert with the labels that Carillon would give it.
+//! Finds the receivers whose failures nobody would hear of with the new configuration. Carillon reports a failing
+//! receiver by the alert `NotificationUndelivered`, so `diff` compares the routes of that alert, called fallback
+//! routes.
 
 use std::{collections::BTreeSet, mem};
 
@@ -22,7 +23,8 @@ const LABELS: [&str; 5] = ["alert", "alertname", "integration", "receiver", UNDE
 
 pub struct Fallbacks<'c> {
     destinations: &'c Destinations<'c>,
-    /// The integrations whose failures a fallback route could report, in the old and in the new configuration.
+    /// The integrations about whose failures Carillon could raise `NotificationUndelivered`, in the old and in the new
+    /// configuration.
     possible: [BTreeSet<Watched>; 2],
 }
 
@@ -32,15 +34,15 @@ impl<'c> Fallbacks<'c> {
         Fallbacks { destinations, possible }
     }
 
-    /// Returns a `NotificationUndelivered` alert for each integration of the new configuration that has a fallback
-    /// route in either configuration.
+    /// Returns the `NotificationUndelivered` alert that Carillon would raise for each integration of the new
+    /// configuration, if either configuration has a route for that alert.
     pub fn alerts(&self) -> BTreeSet<Labels> {
         let has_fallback = |alarm: &Labels| (0..2).any(|side| !self.destinations.routes(side, alarm).is_empty());
         self.possible[1].iter().map(alarm_of).filter(has_fallback).collect()
     }
 
-    /// Adds the missing labels to the generated `NotificationUndelivered` alerts in `derived`, and drops those that
-    /// Carillon could never raise.
+    /// Makes the `NotificationUndelivered` alerts among the generated examples in `derived` realistic: adds the labels
+    /// that Carillon would set, and drops the alerts that it could never raise.
     pub fn correct(&self, derived: &mut Derived) {
         let as_raised = |alert: Labels| {
             if alert.get("alertname") != Some(UNDELIVERED_ALERT) {
@@ -60,8 +62,8 @@ impl<'c> Fallbacks<'c> {
         derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
     }
 
-    /// Adds an effect for each of `alerts` that went to an integration with a fallback route, if that integration is
-    /// gone and its replacement has no fallback.
+    /// Records in `effects` each of `alerts` whose failed delivery would no longer be reported. Its old integration had
+    /// a route for `NotificationUndelivered` and is gone, and the replacement has no such route.
     pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let is_watched = |side: usize, one: &Watched| !self.destinations.routes(side, &alarm_of(one)).is_empty();
         let [before, after] = &self.possible;

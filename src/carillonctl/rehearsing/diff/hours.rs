@@ -15,13 +15,13 @@ use crate::{
 const WEEK: usize = 7 * 24 * 60;
 const MOMENTS: usize = WEEK + 366 * 24 * 4;
 
-/// Whether a route may notify, for each sampled time.
+/// For each sampled moment of the coming year, whether a route's time intervals let it notify.
 type Open = Rc<[bool]>;
 
 pub struct Hours<'c> {
     config: &'c Config,
     start: Time,
-    /// A cache of the results, by the names of a route's mute and active time intervals.
+    /// A cache of the times at which routes may notify, keyed by the names of a route's mute and active time intervals.
     known: RefCell<HashMap<[Vec<String>; 2], Open>>,
 }
 
@@ -60,8 +60,9 @@ impl<'c> Hours<'c> {
         Some(Rc::clone(self.known.borrow_mut().entry(names).or_insert_with(all)))
     }
 
-    /// Returns the times at which one of the routes `before` may notify and none of `after` may, or `None` if there are
-    /// none. An argument that is `None` means "always".
+    /// Summarises the times at which an alert could be notified before a change, but not after it. Returns `None` if
+    /// there are no such times. `before` and `after` say when each of its routes may notify, and `None` there means
+    /// always.
     pub fn gap(&self, before: Option<&[Open]>, after: Option<&[Open]>) -> Option<Gap> {
         // If a route in `after` may always notify, there is no gap.
         let after = after?;

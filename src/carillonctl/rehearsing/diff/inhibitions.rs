@@ -1,5 +1,5 @@
-//! Searches for a target and a source alert such that a given rule inhibits the target, and no rule of the other
-//! configuration does.
+//! Searches for a pair of alerts that shows the effect of a changed inhibition rule: the rule lets one alert inhibit
+//! the other, and no rule of the other configuration does.
 
 use std::{collections::BTreeSet, rc::Rc};
 
@@ -9,10 +9,11 @@ use crate::config::InhibitRule;
 /// A target alert, and a source alert that may inhibit it.
 pub type Pair = (AlertSet, AlertSet);
 
-/// The error of a search that reached its step limit, so that a pair may exist although none was found.
+/// The error of a search for an inhibiting pair of alerts that reached its step limit. Such a pair may exist although
+/// none was found.
 pub struct GaveUp;
 
-/// An inhibition rule, with its matchers converted to sets of an [`AlertSpace`].
+/// An inhibition rule whose source and target matchers are converted to the sets of alerts that they match.
 pub struct Rule {
     target: AlertSet,
     source: AlertSet,
@@ -20,8 +21,8 @@ pub struct Rule {
     equal: BTreeSet<usize>,
 }
 
-/// A set of alert pairs: each of `targets` with each of `sources`, if the two agree in the labels `same` and differ in
-/// the labels `different`.
+/// A set of (target, source) pairs of alerts. It combines each of `targets` with each of `sources`, provided that the
+/// two alerts agree in the labels `same` and differ in the labels `different`.
 #[derive(Clone)]
 struct Pairs {
     targets: AlertSet,
@@ -40,8 +41,8 @@ impl Rule {
         }
     }
 
-    /// Searches for a pair of alerts that this rule inhibits and none of `others` does. The target must be in `within`
-    /// and in none of `taken`.
+    /// Searches for a target and a source alert such that this rule inhibits the target and none of the rules `others`
+    /// does. The target must be in the set `within`, and in none of the sets `taken`.
     pub fn find(
         &self,
         space: &AlertSpace<'_>,
@@ -79,8 +80,8 @@ impl Rule {
         matches && !both_match_both_sides && self.equal.iter().all(is_equal)
     }
 
-    /// Returns the pairs that this rule inhibits and whose target is in `within`. Two alerts that both match the rule's
-    /// source and target do not inhibit each other.
+    /// Returns the (target, source) pairs of alerts in which this rule inhibits the target, for targets in `within`.
+    /// Two alerts that both match the rule's source and target do not inhibit each other.
     fn inhibited(&self, space: &AlertSpace<'_>, within: &AlertSet) -> Vec<Pairs> {
         let matching = Pairs {
             targets: self.target.and(within),
@@ -91,7 +92,8 @@ impl Rule {
         matching.outside(space, &self.source, &self.target)
     }
 
-    /// Returns the subsets of `pairs` that this rule does not inhibit. They are disjoint and not empty.
+    /// Returns those of the (target, source) `pairs` of alerts in which this rule does not inhibit the target, as
+    /// disjoint, non-empty subsets.
     fn spared(&self, space: &AlertSpace<'_>, pairs: &Pairs) -> Vec<Pairs> {
         let mut parts = pairs.outside(space, &self.target, &self.source);
 
@@ -110,7 +112,7 @@ impl Rule {
 }
 
 impl Pairs {
-    /// Returns one pair of this set, or `None` if the set is empty.
+    /// Returns one example of a target and a source alert from this set of pairs, or `None` if the set is empty.
     fn first(&self, space: &AlertSpace<'_>) -> Option<Pair> {
         if !self.same.is_disjoint(&self.different) {
             return None;

@@ -95,7 +95,8 @@ struct Source {
     alerts: BTreeSet<Labels>,
 }
 
-/// The results of comparing two configurations.
+/// What `diff` has found: the effects of the new configuration, the alerts that were compared, and what may have been
+/// missed.
 #[derive(Default)]
 struct Findings {
     effects: Effects,
@@ -178,7 +179,8 @@ fn pagers<'c>(args: &DiffArgs, destinations: &'c Destinations<'c>) -> Result<Pag
     Ok(pagers)
 }
 
-/// Returns the output lines that name the pagers that were checked, and those that `--pager` left out.
+/// Returns the output lines that name the receivers that `diff` treats as pagers, which wake somebody. They also name
+/// the receivers that would be pagers by default, but that `--pager` excludes.
 fn pager_lines(pagers: &Pagers<'_>) -> String {
     let names = Vec::from_iter(pagers.names()).join(", ");
     let names = if names.is_empty() { "none is known; name yours with --add-pager" } else { &names };
@@ -192,8 +194,8 @@ fn pager_lines(pagers: &Pagers<'_>) -> String {
     lines
 }
 
-/// Handles an old file that is broken with the error `old`: validates `new`, and reports that nothing was compared. A
-/// CI check must pass the commit that fixes a broken file.
+/// Handles the case that the old configuration file is invalid, with the error `old`. It only validates `new` and
+/// reports that nothing was compared, because a CI check must pass the commit that fixes a broken file.
 fn pass_fixed_file(
     args: &DiffArgs,
     old: &CtlError,
@@ -261,7 +263,8 @@ impl Findings {
         })
     }
 
-    /// Adds real `alerts` from a file or a server. They are taken to fire together, so they may inhibit each other.
+    /// Compares how the two configurations treat real `alerts` from a file or a server, and adds the findings. The
+    /// alerts are assumed to fire together, so they may inhibit each other.
     fn add_given(&mut self, comparison: &Comparison<'_>, origin: String, alerts: Vec<Labels>) {
         comparison.add_inhibition(&mut self.effects, &alerts, &[]);
 
@@ -290,8 +293,8 @@ impl Findings {
     }
 }
 
-/// Returns the error that `--exit-code` or `--fail-on` calls for. `caveat` says why the comparison is incomplete, and
-/// is only a warning without these flags.
+/// Decides whether `diff` fails, given the `effects` found and the flags `--exit-code` and `--fail-on`. `caveat` says
+/// why the comparison is incomplete. It is an error with one of these flags, and otherwise a warning.
 fn verdict(args: &DiffArgs, effects: &Effects, caveat: Option<&str>) -> Result<(), CtlError> {
     let failing = effects.failing().count();
     if args.exit_code && failing > 0 {
@@ -332,8 +335,8 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
-/// Returns the changed settings of each receiver: the keys that differ in integrations that both configurations have,
-/// and the route labels that differ for one of `alerts`.
+/// Returns the names of the changed settings of each receiver. These are the changed keys of integrations that both
+/// configurations have, and the keys of a route's `labels` that change for one of `alerts`.
 fn changed_settings<'c>(
     destinations: &'c Destinations<'c>,
     alerts: &BTreeSet<Labels>,
@@ -363,15 +366,16 @@ fn changed_settings<'c>(
     changed
 }
 
-/// Returns the names of the route labels that differ between the old and the new `routes`. Their values are never
-/// shown, because a label may hold a pager's API key.
+/// Returns the keys whose values differ between the `labels` settings of the old and the new `routes`. The values are
+/// never shown, because one may be a paging service's API key.
 fn changed_labels<'c>(routes: &Routes<'c>) -> Vec<&'c str> {
     let [old, new] =
         routes.each_ref().map(|side| BTreeSet::from_iter(side.iter().copied().flat_map(Route::label_templates)));
     old.symmetric_difference(&new).map(|(name, _)| *name).collect()
 }
 
-/// Returns the last lines of the output: the changed settings, and the number of changed alerts from each source.
+/// Returns the last lines of the output of `diff`: the changed receiver settings, and how many alerts are affected in
+/// each of `sources`, the compared sets of alerts.
 fn summary(effects: &Effects, settings: &BTreeMap<&str, BTreeSet<String>>, sources: &[Source]) -> String {
     let mut equal: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
     for (receiver, keys) in settings {

@@ -1,4 +1,5 @@
-//! Decides which destinations are pagers, which means that they wake somebody.
+//! Decides which integrations `diff` treats as pagers, which wake somebody, so that it can point out lost or delayed
+//! pages.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +9,11 @@ use crate::{
     go::re2::{Anchored, RegexError},
 };
 
-/// Words in a receiver's name that mark its webhook or mail as a pager. Nothing else shows where these integrations
-/// lead.
+/// Words in a receiver's name that suggest that its webhook or email integration pages somebody. For these kinds of
+/// integration, the name is the only clue.
 const PAGER_WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "oncall", "sms"];
-/// Words in a receiver's name that mark its webhook or mail as a chat despite a pager word, as in `oncall-slack`.
+/// Words in a receiver's name that suggest that its webhook or email integration leads to a chat and pages nobody, even
+/// if the name also has a word like "oncall", as in `oncall-slack`.
 const CHAT_WORDS: [&str; 9] =
     ["chat", "channel", "slack", "teams", "msteams", "discord", "telegram", "mattermost", "matrix"];
 
@@ -36,7 +38,7 @@ impl Rank {
     }
 }
 
-/// A regular expression for the names of receivers.
+/// A regular expression for the names of receivers, as given to `--pager` or `--add-pager`.
 #[derive(Clone, Debug)]
 pub struct Names {
     pub text: String,
@@ -55,8 +57,9 @@ pub struct Pagers<'c> {
 }
 
 impl<'c> Pagers<'c> {
-    /// Finds the pagers among `destinations`. `chosen` is `--pager`, and `added` is `--add-pager`. A destination that
-    /// is a pager in one configuration is a pager in both, whatever its name.
+    /// Decides which of `destinations` are pagers, which wake somebody. `chosen` (`--pager`) replaces the default
+    /// guess, and `added` (`--add-pager`) extends the choice. A pager in one configuration is a pager in both, whatever
+    /// its name.
     pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Names>, added: &[Names]) -> Self {
         let configs = destinations.configs;
         let is_meant = |side: usize, outlet: &Outlet<'_>| {
@@ -75,7 +78,8 @@ impl<'c> Pagers<'c> {
         Pagers { destinations, ids }
     }
 
-    /// Returns the ids of the destinations of `receiver` that are pagers.
+    /// Returns the ids of the paging destinations of `receiver` in the old (`side` 0) or the new (`side` 1)
+    /// configuration.
     pub fn of_receiver(&self, side: usize, receiver: &str) -> BTreeSet<usize> {
         self.destinations.of_receiver(side, receiver).iter().copied().filter(|id| self.ids.contains(id)).collect()
     }
@@ -103,8 +107,8 @@ fn ranks(config: &Config, receiver: &str) -> Vec<Rank> {
     integrations.map(|integration| Rank::of(integration.kind)).collect()
 }
 
-/// Whether a destination only accompanies a pager, because its receiver has or had an integration of a higher `Rank`.
-/// So a receiver that loses its pager and keeps its chat is no pager any more.
+/// Whether an integration is only a side channel, such as a chat, because its receiver has or had an integration that
+/// is more likely to page. It then never counts as a pager, even if the receiver loses the real one.
 fn is_mere_copy(configs: [&Config; 2], [old, new]: &Destination<'_>) -> bool {
     let is_outranked = |side: usize, outlet: &Outlet<'_>| {
         ranks(configs[side], outlet.receiver).into_iter().any(|rank| rank > Rank::of(outlet.integration.kind))

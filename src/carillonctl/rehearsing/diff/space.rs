@@ -13,7 +13,7 @@ use crate::{
     go::re2,
 };
 
-/// The maximum number of sets that one search examines before it gives up.
+/// The maximum number of candidate sets of alerts that one search for an example alert examines before it gives up.
 pub const STEPS_MAX: usize = 20_000;
 
 /// A set of alerts, with one bit for each value of each label that says whether the value is allowed.
@@ -22,12 +22,13 @@ pub struct AlertSet(Vec<u64>);
 
 pub struct Label<'c> {
     pub name: &'c str,
-    /// The label's possible values. Example alerts get the first value that their set allows.
+    /// The values that this label can have in generated example alerts, in order of preference.
     values: Vec<String>,
     words: Range<usize>,
 }
 
-/// All alerts that can be made from the values of `labels`.
+/// The finite universe in which `diff` searches for example alerts: every combination of a few chosen values for each
+/// label.
 pub struct AlertSpace<'c> {
     pub labels: Vec<Label<'c>>,
     everything: AlertSet,
@@ -61,7 +62,8 @@ impl AlertSet {
 }
 
 impl Label<'_> {
-    /// Returns the indexes of this label's values that `matcher` names.
+    /// Returns the indexes, among this label's possible values, of the values that `matcher` mentions. For a regular
+    /// expression these are example matches.
     pub fn named_by(&self, matcher: &Matcher) -> Vec<usize> {
         let named = if matcher.name() == self.name { named(matcher) } else { Vec::new() };
         named.iter().filter_map(|value| self.values.iter().position(|known| known == value)).collect()
@@ -69,9 +71,11 @@ impl Label<'_> {
 }
 
 impl<'c> AlertSpace<'c> {
-    /// Builds the space of the labels and values that `matchers` name. A value from `further` is added only if no other
-    /// value satisfies the same matchers. The labels in `compared`, which inhibition rules need to be equal, may get
-    /// two such values.
+    /// Builds the universe of example alerts from the labels and values that `matchers` mention.
+    ///
+    /// `further` offers more values for each label. One is taken only if no value so far satisfies the same matchers.
+    /// For the labels in `compared`, which are the `equal` labels of inhibition rules, two values may satisfy the same
+    /// ones.
     pub fn of(matchers: &[&'c Matcher], further: &BTreeMap<&str, Vec<String>>, compared: &BTreeSet<&'c str>) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             compared.iter().copied().chain(["alertname"]).map(|name| (name, Vec::new())).collect();
@@ -136,8 +140,8 @@ impl<'c> AlertSpace<'c> {
         parts
     }
 
-    /// Returns the labels of the first alert of `set`. An alert must have a label, so an empty result gets a label that
-    /// no matcher names.
+    /// Returns the labels of one example alert from `set`. An alert must have a label, so if it would have none, it
+    /// gets one that no matcher mentions.
     pub fn alert(&self, set: &AlertSet) -> Labels {
         let pairs =
             self.labels.iter().filter_map(|label| Some((label.name, &*label.values[set.values(label).next()?])));
@@ -154,8 +158,9 @@ impl<'c> AlertSpace<'c> {
     }
 }
 
-/// Returns the distinct values for the label `name`: the default for examples, the `named` values, some of `further`,
-/// and a few that no matcher names. A value of `further` is skipped once `alike_max` values satisfy the same matchers.
+/// Returns the values that the label `name` can have in example alerts: a default, the values `named` by matchers, some
+/// of `further`, and a few that no matcher mentions. A value of `further` is skipped if `alike_max` values already
+/// satisfy the same matchers.
 fn values_of(
     name: &str,
     named: Vec<String>,

@@ -122,8 +122,8 @@ impl Test {
         self.expected_notifications.is_some() || self.alerts.iter().any(expects)
     }
 
-    /// Returns the expected receivers and integrations that `config` does not have, each as a key within the test and
-    /// an error message.
+    /// Finds the receivers and integrations that this test's `expected_notifications` name, but that `config` lacks.
+    /// Returns for each its YAML path within the test, and an error message.
     pub fn unknown_names(&self, config: &Config) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for (index, expected) in self.expected_notifications.iter().flatten().enumerate() {
@@ -190,7 +190,8 @@ pub struct Span {
 #[derive(Clone, Debug)]
 pub enum Alerts {
     Count(u64),
-    /// One label set for each expected alert. Each set must be a subset of the labels of a different alert.
+    /// The alerts that a notification is expected to list, as one label set each. Every set must be a subset of the
+    /// labels of a different alert.
     Sets(Vec<Pairs>),
 }
 

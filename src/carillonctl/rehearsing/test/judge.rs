@@ -43,7 +43,7 @@ pub struct Played {
     reasons: BTreeSet<Line>,
 }
 
-/// The errors in a test's definition, each as a key within the test and a message.
+/// The errors in a test's definition, each as a YAML path within the test and a message.
 pub type Mistakes = Vec<(String, String)>;
 
 pub async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Verdict, Mistakes> {
@@ -75,7 +75,7 @@ pub async fn judge(test: &Test, loaded: &Loaded, context: &Context) -> Result<Ve
     Ok(if text.is_empty() { Verdict::Passed } else { Verdict::Failed(text) })
 }
 
-/// Returns the error `what` as a mistake of the whole test, without a key.
+/// Wraps the error `what` as a mistake in a test's definition that concerns the whole test, and so has no YAML path.
 fn of_whole_test(what: impl ToString) -> Mistakes {
     vec![(String::new(), what.to_string())]
 }
@@ -165,8 +165,8 @@ pub fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, M
     }
 }
 
-/// Renders the messages of `all`, and stores those whose text the test checks with `contains`. Returns a line for each
-/// distinct error of a message that cannot be built.
+/// Renders the messages of `all`, the notifications of a test run, and stores the text in those that the test checks
+/// with `contains`. Returns a line for each distinct error of a message that cannot be built.
 async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
     let renderer = Renderer::of(loaded)?;

@@ -28,7 +28,7 @@ pub enum LineKind {
     Missing,
     Unexpected,
     Agrees,
-    /// The line explains why alerts were not sent.
+    /// A line of a test's timeline that explains why alerts were not sent, such as a silence.
     Reason,
 }
 
@@ -42,8 +42,8 @@ pub struct Line {
     pub remark: String,
 }
 
-/// What an expectation is matched against: one notification, or all notifications of one flush to a receiver's
-/// integrations.
+/// What an entry of a test's `expected_notifications` is matched against: either one notification, or all notifications
+/// that one flush sent to a receiver's integrations.
 pub struct Item<'g> {
     pub at: Duration,
     pub receiver: &'g str,
@@ -65,7 +65,8 @@ impl<'g> Item<'g> {
         Some(Item { at: offset(start, first.now), receiver: &first.receiver, firing, resolved, got })
     }
 
-    /// Groups the notifications `all` into one item per flush, sorted by time.
+    /// Merges the notifications `all` that belong to the same flush into one `Item` each, sorted by time. Times count
+    /// from `start`, the start of the test.
     pub fn flushes(start: Time, all: impl IntoIterator<Item = &'g Got>) -> Vec<Self> {
         let mut flushes: BTreeMap<_, Vec<&Got>> = BTreeMap::new();
         for got in all {
@@ -88,7 +89,8 @@ impl<'g> Item<'g> {
             && has(&self.resolved, &expected.resolved)
     }
 
-    /// Returns why the messages lack a text that `expected.contains` asks for, or `None` if they have all these texts.
+    /// Checks that the rendered messages have every text in `expected.contains`. Returns `None` if so, or else a
+    /// description of the failure.
     fn lacks(&self, expected: &Expected) -> Option<String> {
         let rendered = || self.got.iter().filter_map(|got| got.rendered.as_ref());
         let lacking = expected.contains.0.iter().find(|text| !rendered().flatten().any(|each| each.contains(text)))?;
@@ -206,7 +208,8 @@ pub fn compare(start: Time, expected: &[Expected], got: &[Got]) -> Vec<Line> {
     lines
 }
 
-/// Matches `expected` against `items`, and adds a line to `lines` for each expectation. Returns the unmatched items.
+/// Pairs the `expected` notifications of a test with `items`, those that were sent. Adds a timeline line to `lines` for
+/// each expectation, met or not. Returns the items that nothing expected.
 fn take<'g>(expected: &[&Expected], items: Vec<Item<'g>>, lines: &mut Vec<Line>) -> Vec<Item<'g>> {
     let partners =
         pair(expected, &items, |expected, item| item.fits_but_for_text(expected) && item.lacks(expected).is_none());
@@ -244,7 +247,8 @@ fn missing(expected: &Expected, lack: Option<String>) -> Line {
     }
 }
 
-/// Returns a timeline line for each reason why the flush in `decision` muted firing alerts.
+/// Returns a line of a test's timeline for each reason, such as a silence, why a flush muted firing alerts. `decision`
+/// is the record of that flush.
 pub fn reasons(start: Time, decision: &Decision) -> Vec<Line> {
     let mut reasons: BTreeMap<String, Vec<&Labels>> = BTreeMap::new();
     for alert in decision.alerts.iter().filter(|alert| alert.status == Status::Firing && !alert.notified) {
