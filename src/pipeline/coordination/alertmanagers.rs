@@ -1,6 +1,6 @@
 //! Coordinates notifications with the Alertmanagers of a mixed cluster (docs/developing/mixed-cluster.md). An
-//! Alertmanager cannot be asked whether it is sending. So this node waits until the turns of the Alertmanagers before
-//! it have passed, and fetches their silences and notification log (a *read*) before it sends.
+//! Alertmanager cannot be asked whether it is sending. So this node waits until the Alertmanagers at earlier positions
+//! have had time to send, and fetches their silences and notification log before it sends itself.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -31,15 +31,15 @@ const READ_LIMIT: Duration = Duration::from_secs(1);
 const READ_FOR_PEER_LIMIT: Duration = Duration::from_millis(500);
 /// How long this node waits for the peer that fetches the Alertmanagers' state on its behalf.
 const READER_LIMIT: Duration = Duration::from_millis(600);
-/// The maximum size of `Alertmanagers::their_groups`. For a key that does not fit, the Alertmanagers go first only
-/// while its last notification is from one of them.
+/// The maximum number of notification log keys for which this node remembers that an Alertmanager has notified them,
+/// and so lets the Alertmanagers send first. Beyond it, they send first only if one sent the last notification.
 const THEIR_GROUPS_MAX: usize = 200_000;
 
 pub(super) struct Alertmanagers {
     membership: Arc<Membership>,
     nflog: Arc<Nflog>,
-    /// The log keys that an Alertmanager has notified since their group began to fire. The Alertmanagers go first for
-    /// these.
+    /// The notification log keys that an Alertmanager has notified since their group began to fire. For these, this
+    /// node lets all Alertmanagers send before it.
     their_groups: Mutex<BTreeSet<KeyId>>,
 }
 
@@ -54,20 +54,21 @@ impl Alertmanagers {
         self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
     }
 
-    /// Returns how much longer this node waits if all Alertmanagers go first than if the nodes go in the order of their
-    /// names.
+    /// Returns the extra wait that lets every Alertmanager send before this node, beyond the wait for those whose names
+    /// sort before this node's.
     pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
         let Some(view) = self.view() else { return Duration::ZERO };
         delay(&view, roster, true).saturating_sub(delay(&view, roster, false))
     }
 
-    /// Whether live Alertmanagers go before this node for `key`, because one of them has been notifying its group.
+    /// Whether this node lets all live Alertmanagers send the notification for `key` first, because one of them has
+    /// been notifying that group.
     pub fn go_first(&self, key: &LogKey) -> bool {
         self.view().is_some_and(|view| view.live_alertmanagers().next().is_some()) && self.is_their_group(key)
     }
 
-    /// Inserts the live Alertmanagers into `order`, the order in which the Carillon nodes notify `key`. Only used for
-    /// display.
+    /// Inserts the names of the live Alertmanagers into `order`, which lists the Carillon nodes in the order in which
+    /// they try to send the notification for `key`. Only used for display.
     pub fn insert_into(&self, order: &mut Vec<Name>, key: &LogKey) {
         let Some(view) = self.view() else { return };
         let go_first = self.is_their_group(key);
@@ -78,8 +79,8 @@ impl Alertmanagers {
         }
     }
 
-    /// Returns the reason for fetching the Alertmanagers' state before `keys` are notified, or `None` if no
-    /// Alertmanager is alive.
+    /// Returns why this node fetches the Alertmanagers' state before it notifies `keys`: `Takeover` if an Alertmanager
+    /// should have sent first, and otherwise `Routine`. Returns `None` if no Alertmanager is alive.
     pub fn read_reason<'a>(&self, mut keys: impl Iterator<Item = &'a LogKey>, roster: &Roster) -> Option<ReadReason> {
         let is_behind = *self.view()?.live_alertmanagers().next()?.name < *roster.me;
         let takes_over = is_behind || keys.any(|key| self.is_their_group(key));
@@ -130,7 +131,8 @@ impl Alertmanagers {
         reaches_all && timeout(READ_FOR_PEER_LIMIT, cluster.read_alertmanagers(reason)).await.is_ok()
     }
 
-    /// Returns the cluster's view if it has Alertmanagers. Otherwise clears `their_groups` and returns `None`.
+    /// Returns the cluster's current member list if it includes Alertmanagers. Otherwise returns `None`, and forgets
+    /// which groups Alertmanagers have notified.
     fn view(&self) -> Option<Arc<View>> {
         let view = self.membership.view().filter(|view| !view.alertmanagers.is_empty());
         if view.is_none() {
@@ -139,11 +141,11 @@ impl Alertmanagers {
         view
     }
 
-    /// Whether an Alertmanager has notified `key` since its group began to fire. All Alertmanagers then go first,
-    /// whatever their names.
+    /// Whether an Alertmanager has notified `key` since its group began to fire. This node then lets all Alertmanagers
+    /// send before it, whatever their names.
     ///
     /// Such a group's flush times count from the Alertmanager's log entry, which is the very moment at which they send.
-    /// A node that went first would race them.
+    /// A node that sent first would race them.
     fn is_their_group(&self, key: &LogKey) -> bool {
         let open = self.nflog.peek(key).filter(|entry| dedup::says_firing(entry));
         let id = KeyId::of(key);
@@ -161,10 +163,11 @@ impl Alertmanagers {
     }
 }
 
-/// Computes how long this node waits for the Alertmanagers that go before it, which with `goes_last` are all of them.
+/// Computes how long this node waits before a notification, so that the Alertmanagers whose names sort before its own
+/// can send first. With `goes_last` it waits for all Alertmanagers.
 ///
 /// An Alertmanager waits one peer timeout for each member before it, whether that is an Alertmanager or a Carillon
-/// node. This node's turn comes one peer timeout after that of the last Alertmanager before it.
+/// node. This node may send one peer timeout after the last Alertmanager that it waits for.
 fn delay(view: &View, roster: &Roster, goes_last: bool) -> Duration {
     let is_before = |name: &str| goes_last || *name < *roster.me;
     let Some(last) = view.live_alertmanagers().filter(|member| is_before(&member.name)).last() else {

@@ -32,8 +32,8 @@ pub(super) struct Answerer {
     pub alertmanagers: Arc<Alertmanagers>,
 }
 
-/// The bytes that are left for records in one message of answers. Alerts have a separate budget, so that they cannot
-/// crowd out a log entry.
+/// The bytes that are left for encoded log entries and for alerts in one response to a peer. They are counted
+/// separately, so that alerts cannot crowd out a log entry.
 struct ByteBudgets {
     log: ByteBudget,
     alerts: ByteBudget,
@@ -96,8 +96,8 @@ impl Handler for Answerer {
 }
 
 impl Answerer {
-    /// Finds the *rivals* of the asker `from`: other nodes that this node has already allowed to send the same
-    /// notifications. Maps each rival to the indices of the conflicting questions in `asks`.
+    /// Finds conflicts among the requests for permission to notify (`asks`) that the peer `from` has sent. Returns each
+    /// other node that already has permission for one of these notifications, with the indices of those requests.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
         let roster = self.membership.roster();
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
@@ -110,8 +110,8 @@ impl Answerer {
         rivals
     }
 
-    /// Forwards the conflicting questions to the `rivals`, and then answers the asker `from`. The asker may be unable
-    /// to reach the rivals itself.
+    /// Answers the peer `from`, which asks for permission to notify. First forwards the conflicting requests to the
+    /// `rivals`, the nodes that already have this node's permission, because `from` may be unable to reach them.
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;

@@ -29,12 +29,12 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// How long a question is delayed, so that further questions can be batched into the same message.
+/// How long a request for the peers' permission to notify is delayed, so that more can share the same message.
 const WINDOW: Duration = Duration::from_millis(2);
-/// The maximum number of questions in one message.
+/// The maximum number of requests for permission to notify in one message to the peers.
 const BATCH_MAX: usize = 512;
 
-/// The queue of questions that the [`Asker`] has yet to send to the peers.
+/// The queue of requests for permission to notify that have yet to be sent to the peers.
 #[derive(Default)]
 pub(super) struct Questions {
     waiting: Mutex<Vec<WaitingQuestion>>,
@@ -56,7 +56,8 @@ struct WaitingQuestion {
     answers: oneshot::Sender<Answered>,
 }
 
-/// A question that was sent to the peers, with the channel on which its attempt awaits the result.
+/// A request for permission to notify that was sent to the peers, with the channel on which the delivery attempt awaits
+/// the result.
 struct Asked {
     key: KeyId,
     log_count: u64,
@@ -89,8 +90,8 @@ impl Asker {
         }
     }
 
-    /// Sends `batch` to the peers in one message, and merges their answers. Then tells each waiting attempt what share
-    /// of the members has answered.
+    /// Sends a `batch` of requests for permission to notify to the peers in one message, and merges the state in their
+    /// answers. Then tells each waiting delivery attempt what share of the members has answered.
     async fn ask_batch(self: Arc<Self>, batch: Vec<WaitingQuestion>) {
         let roster = self.membership.roster();
         let began = self.clock.monotonic();
@@ -111,8 +112,9 @@ impl Asker {
         }
     }
 
-    /// Takes a claim on the log key of each question in `batch`. Returns the local record of each question, the message
-    /// to send, and the names of the peers to send it to.
+    /// Builds the message that asks the peers for permission to send the notifications in `batch`, and records that
+    /// this node intends to send them. Returns the requests that now await an answer, the message, and the peers to
+    /// ask.
     fn prepare(
         &self,
         batch: Vec<WaitingQuestion>,
@@ -149,7 +151,8 @@ impl Asker {
         (asked, Asks { silences: self.records.silences_sum(), asks }, peers)
     }
 
-    /// Merges the answers as they arrive. Returns the names of the peers that have answered.
+    /// Awaits the peers' `answers` to the requests for permission to notify in `asked`, and merges each into this
+    /// node's state as it arrives. Returns the names of the peers that have answered.
     async fn collect(&self, mut answers: cluster::Answers, asked: &[Asked], roster: &Roster) -> BTreeSet<String> {
         let mut answered = BTreeSet::new();
         while let Some((from, bytes)) = answers.next().await {

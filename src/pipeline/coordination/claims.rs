@@ -33,7 +33,8 @@ use crate::{
 };
 
 const RENEWALS_PER_PACKET: usize = 16;
-/// How long a changed claim is delayed, so that further claims can be batched into the same message.
+/// How long a changed claim (this node's announcement that it is about to notify, or is notifying) is delayed, so that
+/// more claims can share the same message.
 const BATCH_WINDOW: Duration = Duration::from_millis(2);
 
 pub(super) struct ClaimDriver {
@@ -47,7 +48,7 @@ pub(super) struct ClaimDriver {
     limit_reached: IntCounter,
 }
 
-/// The methods that this node's own delivery attempts call.
+/// The methods with which this node's delivery attempts agree with the peers on who sends a notification.
 impl ClaimDriver {
     pub fn new(clock: Clock, membership: Arc<Membership>, replica: &Replica, metrics: &Metrics) -> Self {
         // The first sequence number comes from the clock, so that the numbers keep rising across restarts.
@@ -68,8 +69,9 @@ impl ClaimDriver {
         self.protocol.lock().peer_attempts(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
     }
 
-    /// Returns how long the peers' claims and this node's position delay the notification for `key`, which has been due
-    /// since `base`.
+    /// Returns how long the notification for `key` has to wait for peers that have announced that they send it, or that
+    /// have an earlier position. `base` is when it became due, and `log_count` counts the notifications logged for
+    /// `key`.
     ///
     /// `delay` is the additional wait for Alertmanagers. As in Alertmanager, it applies only to the first attempt, and
     /// not to retries.
@@ -90,8 +92,8 @@ impl ClaimDriver {
         }
     }
 
-    /// Records that this node is asking its peers about `key`, and returns the claim to send with the question. Also
-    /// returns the unreachable peers that have to be asked too, because they may still be sending.
+    /// Records that this node is asking its peers for permission to notify `key`, and returns the claim that announces
+    /// this to them. Also returns the unreachable peers that have to be asked too, because they may still be sending.
     pub fn ask(
         &self,
         key: KeyId,
@@ -147,10 +149,11 @@ impl ClaimDriver {
     }
 }
 
-/// The methods that handle the peers' questions and claims, and changes of membership.
+/// The methods that handle membership changes, and the peers' requests and announcements about who sends a
+/// notification.
 impl ClaimDriver {
-    /// Returns the nodes that this node has already allowed to send the notification which `from` now claims. The
-    /// question has to be forwarded to them before it is answered.
+    /// Returns the nodes that already have this node's permission for the notification which the peer `from` wants to
+    /// send (`claim`). The request of `from` has to be forwarded to them before it is answered.
     pub fn rivals(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Vec<Name> {
         self.protocol.lock().rivals(from, claim, log_count, roster, self.clock.monotonic())
     }
@@ -163,7 +166,8 @@ impl ClaimDriver {
         self.protocol.lock().answer(from, claim, log_count, roster, self.clock.monotonic())
     }
 
-    /// Stores the claims that the peer `from` has announced. Returns the keys whose waiting deliveries should be woken.
+    /// Stores the peer `from`'s `updates` on which nodes are sending which notifications. Returns the keys of the local
+    /// deliveries that were waiting for those nodes, and should now be woken.
     pub fn on_updates(&self, from: &str, updates: ClaimUpdates) -> Vec<LogKey> {
         let now = self.clock.monotonic();
         let roster = self.membership.roster();
@@ -179,7 +183,8 @@ impl ClaimDriver {
         released
     }
 
-    /// Releases the claims on `key` whose notification is now in the notification log.
+    /// Handles a new notification log entry for `key`. A node that had announced this notification, and that the entry
+    /// shows to have sent it, no longer counts as sending.
     pub fn on_log_entry(&self, key: &LogKey) {
         let Some(entry) = self.nflog.peek(key) else { return };
         let now = self.clock.now();
@@ -197,13 +202,14 @@ impl ClaimDriver {
         self.protocol.lock().peer_lost(name, now);
     }
 
-    /// Handles a change in the order of the nodes. Returns the keys of all waiting deliveries, which should be woken.
+    /// Returns the keys of all deliveries that are waiting for a peer. Call it when the nodes' positions have changed,
+    /// and wake those deliveries.
     pub fn on_new_order(&self) -> Vec<LogKey> {
         self.protocol.lock().waiting()
     }
 }
 
-/// The methods that send this node's claims to the peers.
+/// The methods that tell the peers which notifications this node is about to send or is sending.
 impl ClaimDriver {
     pub async fn run(self: Arc<Self>) {
         loop {
@@ -220,7 +226,8 @@ impl ClaimDriver {
         }
     }
 
-    /// Renews the claims on notifications in flight, and drops expired ones.
+    /// Tells the peers again which notifications this node is still sending, and drops such announcements (claims) that
+    /// have expired.
     pub fn renew(&self, now: Instant) {
         let claims = self.protocol.lock().renewals(now);
         for part in claims.chunks(RENEWALS_PER_PACKET) {

@@ -1,4 +1,5 @@
-//! Carries the decision log's queries between nodes, as opaque bytes.
+//! Lets a node query its peers' decision logs, which record why notifications were or were not sent. Queries and
+//! answers are opaque bytes here.
 
 use std::sync::Arc;
 
@@ -29,7 +30,8 @@ pub(super) fn ask_peers(membership: Arc<Membership>) -> AskPeers {
     })
 }
 
-/// Returns the payload of `response`, or `None` if it does not answer a query about `subject`.
+/// Unwraps a peer's `response` to a query of its decision log. Returns `None` if it answers another kind of query than
+/// `subject`.
 fn about(subject: Subject, response: PeerResponse) -> Option<Bytes> {
     match (subject, response) {
         (Subject::Decisions, PeerResponse::Decisions(Blob(answer)))

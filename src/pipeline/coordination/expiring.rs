@@ -23,11 +23,11 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// The shortest and the longest time between two scans of all alerts.
+/// The shortest time between two scans for alerts that are about to expire. `SCAN_MAX` is the longest.
 const SCAN_MIN: Duration = Duration::from_secs(1);
 const SCAN_MAX: Duration = Duration::from_secs(10);
 const ASK_LIMIT: Duration = Duration::from_secs(1);
-/// The maximum number of alerts in one request.
+/// The maximum number of alerts in one request to a peer for newer copies of them.
 const ASKED_MAX: usize = 4096;
 
 pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<Records>) {
@@ -42,9 +42,9 @@ pub(super) async fn run(clock: Clock, membership: Arc<Membership>, records: Arc<
     }
 }
 
-/// Returns the firing alerts to ask the peers about, and the time until the next scan. Each alert is given as its
-/// fingerprint, its firing number and its end in Unix milliseconds. An alert that gets no later end is returned again
-/// by the next scan.
+/// Finds the firing alerts that will expire soon, so that the peers can be asked for a later `endsAt`. Returns them as
+/// (fingerprint, count of firings, `endsAt` in Unix milliseconds), and the time until the next scan. An alert that gets
+/// no later end is returned again by the next scan.
 fn ending(records: &Records, now: Time) -> (Vec<(u64, u64, i64)>, Duration) {
     let margin = now + delta(FETCH_BEFORE_END);
     let mut next = SCAN_MAX;
@@ -115,7 +115,8 @@ pub(super) async fn fetch_undelivered_ends(
     }
 }
 
-/// Answers a peer's `Expiring` request: returns the encoded alerts from `list` of which this node has a newer copy.
+/// Answers a peer whose alerts in `list` are about to expire: returns this node's newer copies, encoded. Each item is
+/// (fingerprint, count of firings, `endsAt` in Unix milliseconds).
 pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> Vec<Blob> {
     let mut budget = ByteBudget::new();
     let mut newer = Vec::new();
@@ -129,8 +130,8 @@ pub(super) fn answer(records: &Records, list: &[(u64, u64, i64)], now: Time) -> 
     newer
 }
 
-/// Whether `entry` is newer than a peer's firing copy of the alert, which has `firing_number` and ends at `end` (in
-/// Unix milliseconds).
+/// Whether this node's `entry` is newer than a peer's firing copy of the same alert. In that copy, the alert has fired
+/// `firing_number` times, and ends at `end` (in Unix milliseconds).
 fn is_newer(entry: &Entry, firing_number: u64, end: i64, now: Time) -> bool {
     let summary = summary_of(entry, now);
     if summary.firing_number != firing_number {

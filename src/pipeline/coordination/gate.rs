@@ -17,8 +17,8 @@ use crate::{
     state::replication::Replica,
 };
 
-/// The interval at which a waiter checks the gate again. It has to poll, because a wake-up can fall between its check
-/// and its wait.
+/// How often a task that waits for permission to start notifying checks whether the node has exchanged state with its
+/// peers. It has to poll, because a wake-up can fall between its check and its wait.
 const POLL: Duration = Duration::from_millis(250);
 /// The number of gossip intervals for which a node without `--cluster.peer` waits for other nodes to dial it.
 /// `SEED_WAIT_MAX` caps that wait.
@@ -64,8 +64,8 @@ impl Gate {
         is_settled && closed_until <= Some(self.clock.monotonic())
     }
 
-    /// Returns until when DNS may still hide peers that have the state which this node lacks. Returns `None` if the
-    /// node did not start empty, or is not searching.
+    /// Returns until when a node that started without any state keeps searching for peers, which stale DNS answers may
+    /// hide. Returns `None` if the node started with state, or is not searching.
     pub fn search_until(&self) -> Option<Instant> {
         if self.began_empty.get() == Some(&true) { self.membership.view()?.search_until } else { None }
     }

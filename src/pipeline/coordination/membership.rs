@@ -28,7 +28,8 @@ pub(super) struct Membership {
     roster: ArcSwap<Roster>,
     /// The names of the live Alertmanagers.
     alertmanagers: Mutex<Vec<Name>>,
-    /// The name and generation of each live member at the last check. A new generation means a restart.
+    /// The name and generation of each live member when the member list was last examined. A member whose generation
+    /// number has changed since then has restarted.
     processes: Mutex<Vec<(Name, u64)>>,
     /// The members that have recently gone down, left or restarted, each with the time at which that was noticed.
     lost: Mutex<Vec<(Name, Instant)>>,
@@ -97,8 +98,8 @@ impl Membership {
         roster.live.iter().filter(|name| **name != roster.me).map(ToString::to_string).collect()
     }
 
-    /// Updates the lists of live nodes, settled nodes and Alertmanagers from `view`. Returns whether any of them has
-    /// changed.
+    /// Updates from `view` the lists that decide who notifies first: the live nodes, those of them that are ready to
+    /// notify, and the Alertmanagers. Returns whether any list has changed.
     pub fn update_order(&self, own_name: &str, view: &View) -> bool {
         let live: Vec<_> = view.live().map(name_of).collect();
         let ready: Vec<_> = view.ready().map(name_of).collect();
@@ -139,8 +140,8 @@ impl Membership {
         gone
     }
 
-    /// Returns the peers that were declared down within [`RECENTLY_LOST`], and are still asked before a notification.
-    /// When a partition heals, every node is briefly declared down, and each would otherwise act as if it were alone.
+    /// Returns the peers that were declared down within [`RECENTLY_LOST`]. This node still asks them for permission to
+    /// notify. When a partition heals, every node is briefly declared down, and each would otherwise act as if alone.
     pub fn recently_lost(&self, now: Instant) -> Vec<String> {
         let down = self.down();
         let lost = self.lost.lock();
@@ -199,15 +200,16 @@ impl Membership {
     }
 }
 
-/// Returns the extra wait of a node that got an alert only from its peers ([`Position::takeover`]). The last node's
-/// turn begins after one `step` for each of its peers. A quarter more gives that node time to claim the notification.
+/// Returns how much longer a node waits to notify an alert that it got only from its peers, so that a node that got the
+/// post sends first. That is one `step`, the wait per position, for each of the `ready_peers`. A quarter more gives the
+/// last of them time to announce that it is sending.
 fn takeover(step: Duration, ready_peers: u32) -> Duration {
     step * ready_peers * 5 / 4
 }
 
-/// Returns how much is taken off this node's wait for a new firing that was posted to it ([`Position::head_start`]).
-/// Each node between the first and this one then costs only a sixteenth of a `step`, so the nodes follow each other
-/// closely and still keep their order.
+/// Returns how much sooner than its position allows this node notifies a new alert that was posted to it. `step` is the
+/// usual wait per position. Each of the `nodes_between` the first node and this one then costs only a sixteenth of it,
+/// so the nodes follow each other closely and still keep their order.
 fn head_start(step: Duration, nodes_between: u32) -> Duration {
     step * nodes_between * 15 / 16
 }

@@ -17,34 +17,36 @@ use crate::{
 
 /// The version byte at the start of every payload. Raise it when an old node could misunderstand a new one.
 const VERSION: u8 = 1;
-/// The maximum number of alerts that a question lists one by one. A larger group is sent as a digest.
+/// The maximum number of alerts that a request for permission to notify lists one by one. A larger group is sent as a
+/// digest.
 const LISTED_MAX: usize = 16;
 
 /// A request from one node to another.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum PeerRequest {
     Asks(Asks),
-    /// Asks for newer copies of alerts that are about to expire. Each is given as its fingerprint, its firing number
-    /// and its end in Unix milliseconds.
+    /// Asks for newer copies of alerts that are about to expire. Each is given as (fingerprint, count of firings,
+    /// `endsAt` in Unix milliseconds).
     Expiring(Vec<(u64, u64, i64)>),
-    /// The named node's requests for permission to notify, which a third node forwards because they conflict with the
-    /// recipient's claim.
+    /// The named node's requests for permission to notify. A third node forwards them, because it has already allowed
+    /// the recipient to send the same notifications.
     Forwarded(String, Asks),
-    /// An encoded query of the recipient's decision log.
+    /// An encoded query of the recipient's decision log, which records why notifications were or were not sent.
     Decisions(Blob),
     /// Asks which peers the recipient reaches.
     Reachability,
     /// An encoded query of the decision log for when each silence last suppressed a notification.
     SilenceActivity(Blob),
-    /// Asks the recipient to fetch the Alertmanagers' state on the sender's behalf. The claims in the [`Asks`] are
-    /// ignored.
+    /// Asks the recipient to fetch the Alertmanagers' silences and notification log on the sender's behalf. [`Asks`]
+    /// only names the notifications of interest here, and requests no permission to send them.
     ReadAlertmanagers(ReadReason, Asks),
     /// Asks for the flush times of the recipient's groups. It answers only if the content of its configuration has this
     /// hash.
     Groups(u64),
 }
 
-/// A batch of requests for permission to notify, which also ask for any records that the asking node lacks.
+/// A batch of requests to a peer for permission to notify. They also ask for any silences, log entries and alerts that
+/// the asking node lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Asks {
     /// A hash of all silences of the asking node.
@@ -64,7 +66,7 @@ pub(super) struct Ask {
     /// that has the same configuration.
     pub route: u64,
     pub group: u64,
-    /// A hash of the asking node's log entry, or 0 if it has none.
+    /// A hash of the asking node's notification log entry for this group and integration, or 0 if it has none.
     pub log: u64,
     pub alerts: AlertSummaries,
 }
@@ -72,9 +74,9 @@ pub(super) struct Ask {
 /// The state of a group's alerts on the asking node, from which a peer can tell which alerts to send back.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum AlertSummaries {
-    /// Each alert's fingerprint, with its firing number and status as [`number`] combines them.
+    /// Each alert's fingerprint, with a version of its state that is greater for a newer state (see [`number`]).
     Listed(Vec<(u64, u64)>),
-    /// A digest of the same pairs, for a group with more than [`LISTED_MAX`] alerts.
+    /// A digest of the alerts' fingerprints and states, for a group with more than [`LISTED_MAX`] alerts.
     Digest(Digest),
 }
 
@@ -98,23 +100,25 @@ pub(super) enum PeerResponse {
 pub(super) struct Answers {
     /// The encoded silences that the asking node may lack.
     pub silences: Vec<Blob>,
-    /// One answer for each [`Ask`], in the same order.
+    /// One answer for each request for permission to notify ([`Ask`]), in the order of the requests.
     pub answers: Vec<Answer>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Answer {
     pub yes: bool,
-    /// The answering node's own claim on this notification, if it has one.
+    /// The answering node's claim, if it has announced that it is itself about to send this notification, or is sending
+    /// it.
     pub own: Option<Claim>,
-    /// The claims of third nodes that the answering node knows of.
+    /// The claims with which third nodes have told the answering node that they are about to send this notification, or
+    /// are sending it.
     pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
 }
 
-/// A notice with new or renewed claims. Each comes with the name of the node that holds it, where `None` means the node
-/// that sent the notice.
+/// A message with new or renewed claims, by which nodes announce that they are about to notify or are notifying. Each
+/// comes with the name of the claiming node, where `None` means the sender of this message.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimUpdates {
     pub claims: Vec<(Option<String>, Claim)>,
@@ -176,7 +180,8 @@ fn digest(summaries: &[AlertSummary]) -> Digest {
     Digest::of_hashes(summaries.iter().map(|summary| (summary.alert.0, number(summary))))
 }
 
-/// Combines an alert's firing number and status into one number, which is greater for a newer state.
+/// Returns a version number for an alert's state, by which nodes compare their copies. It combines how often the alert
+/// has fired with its status, and is greater for a newer state.
 pub(super) fn number(summary: &AlertSummary) -> u64 {
     let state = match summary.state {
         SummaryStatus::Expired => 0,
@@ -186,9 +191,8 @@ pub(super) fn number(summary: &AlertSummary) -> u64 {
     summary.firing_number.saturating_mul(4).saturating_add(state)
 }
 
-/// Whether this node's copy of an alert should be sent to a peer, given the [`number`] of each copy. A newer copy is
-/// sent. So is a firing copy if the peer has the same firing as resolved, because only the full records show which is
-/// later.
+/// Whether this node's copy of an alert should be sent to a peer, given the version ([`number`]) of each copy. A newer
+/// copy is sent. So is a firing copy that the peer has as resolved, because only the full alerts show which is later.
 fn should_send(mine: u64, theirs: u64) -> bool {
     let is_rival = mine % 4 == 1 && theirs == mine.saturating_add(1);
     mine > theirs || is_rival

@@ -9,14 +9,14 @@ use tokio::time::Instant;
 
 use crate::base::{clock::Clock, metrics::Metrics};
 
-/// How long a peer is reported as mismatched after its last ignored alert. A peer offers such alerts again at every
-/// comparison of state, which happens more often than this.
+/// How long a peer is reported as having a different configuration, after this node last ignored one of its alerts for
+/// that reason. The peer offers such alerts again at every comparison of state, which happens more often than this.
 const SHOWN_FOR: Duration = Duration::from_secs(90);
 
 pub(super) struct MismatchedPeers {
     clock: Clock,
     metrics: Arc<Metrics>,
-    /// When each mismatched peer last offered an alert, by the peer's name.
+    /// For each peer whose configuration differs from this node's, when it last offered an alert.
     offered_at: Mutex<BTreeMap<String, Instant>>,
 }
 
@@ -25,7 +25,8 @@ impl MismatchedPeers {
         MismatchedPeers { clock, metrics, offered_at: Mutex::default() }
     }
 
-    /// Records that an alert from `peer` was ignored. Logs a warning unless `peer` is already known to be mismatched.
+    /// Records that an alert from `peer` was ignored because its configuration differs. Logs a warning unless that is
+    /// already known.
     pub fn note(&self, peer: &str) {
         self.metrics.foreign_alerts_total.inc();
 

@@ -85,14 +85,15 @@ pub use self::{
 
 /// The dependencies of a [`Coordinator`].
 pub struct CoordinatorParts {
-    /// The clock that the rest of the node uses, with `correction` applied.
+    /// The clock that the rest of the node uses. It includes `correction`, the offset to the time that most peers show.
     pub clock: Clock,
     pub correction: Correction,
     pub metrics: Arc<Metrics>,
     pub replica: Replica,
-    /// The queue of local changes to `replica` that have to be sent to the peers.
+    /// The queue of local changes to silences, the notification log and alerts that have to be sent to the peers.
     pub outbox: Outbox,
-    /// Answers peers' queries of the decision log.
+    /// Read access to the decision log, which records why notifications were or were not sent. It serves the peers'
+    /// queries.
     pub decisions: Reader,
     /// The value of `--cluster.peer-timeout`.
     pub peer_timeout: Duration,
@@ -254,7 +255,8 @@ impl Coordinator {
         reachability::collect(&self.membership, &self.replica.config_hash).await
     }
 
-    /// Returns the callback with which the decision log queries the peers' decision logs.
+    /// Returns a callback that sends a query to the peers' decision logs, which record why notifications were or were
+    /// not sent.
     #[must_use]
     pub fn ask_peers(&self) -> AskPeers {
         decision_queries::ask_peers(self.membership.clone())

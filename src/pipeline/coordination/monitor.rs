@@ -1,5 +1,6 @@
-//! Reacts to changes of membership and to the passing of time. It updates the order of the nodes, renews claims, feeds
-//! the detection of pauses, and corrects the clock.
+//! The background task that follows the cluster's membership. It updates the nodes' positions, repeats this node's
+//! announcements of the notifications that it is sending, helps to detect pauses of the process, and corrects the
+//! clock.
 
 use std::sync::{
     Arc,

@@ -22,9 +22,10 @@ use crate::{
     },
 };
 
-/// The maximum number of changes that are taken from the outbox at a time.
+/// The maximum number of local changes that are taken at a time from the queue of changes for the peers.
 const DRAIN_MAX: usize = 1024;
-/// How long a node delays sending an alert for each node before it in name order. `WAIT_MAX` caps the total.
+/// How long a node delays gossiping an alert, for each node whose name sorts before its own. An earlier node has
+/// usually got the same post, and gossips it first. `WAIT_MAX` caps the total.
 const WAIT_STEP: Duration = Duration::from_millis(40);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
@@ -40,7 +41,8 @@ pub(super) struct Publisher {
 #[derive(Debug, Default)]
 struct Unpublished {
     order: VecDeque<(Instant, Arc<Entry>)>,
-    /// Delayed alerts that still have to be sent.
+    /// The alerts whose gossip is delayed, each with its state. An alert is dropped from here if a peer gossips the
+    /// same state first.
     alerts: HashMap<Fingerprint, AlertSignature>,
 }
 
@@ -130,8 +132,8 @@ impl Publisher {
         }
     }
 
-    /// Takes the delayed alerts whose delay is over at `now`, or every one if `all` is set. Also returns when the next
-    /// delay ends, or `None` if no alert is left.
+    /// Removes and returns the alerts whose gossip was delayed until `now` or earlier, or every one if `all` is set.
+    /// Also returns when the next delay ends, or `None` if no alert is left.
     fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
         let mut waiting = self.waiting.lock();
         let mut due = Vec::new();
@@ -146,8 +148,8 @@ impl Publisher {
         (due, waiting.order.front().map(|(at, _)| *at))
     }
 
-    /// Drains the outbox, and sends every change whose delay is over, or every change if `all` is set. Returns when to
-    /// call again, or `None` if no alert is delayed.
+    /// Sends the queued local changes to the peers. An alert is first delayed, in case a peer sends it, unless `all` is
+    /// set. Returns when to call again, or `None` if no alert is delayed.
     fn publish(&self, all: bool) -> Option<Instant> {
         let now = self.clock.monotonic();
         loop {

@@ -19,7 +19,7 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 /// The maximum number of members that are read from one answer.
 const MEMBERS_MAX: usize = 1_024;
 
-/// One node's view of the others.
+/// One node's report of which other members it can reach, and of which configuration it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reachability {
     pub node: String,

@@ -31,11 +31,11 @@ use crate::{
     },
 };
 
-/// The maximum number of silences in one answer.
+/// The maximum number of recently updated silences that are sent in one answer to a peer whose silences differ.
 const SILENCES_MAX: usize = 256;
 
-/// The number of bytes that are left for records in one answer, which has to fit into a message. Records that do not
-/// fit reach the peer later, by gossip or with the next exchange of state.
+/// The bytes that are left for encoded silences, log entries or alerts in one answer to a peer, which has to fit into a
+/// message. What does not fit reaches the peer later, by gossip or with the next exchange of state.
 pub(super) struct ByteBudget(usize);
 
 impl ByteBudget {
@@ -50,8 +50,8 @@ impl ByteBudget {
     }
 }
 
-/// A reference to the [`Records`] that is set when the node joins its cluster. It is weak to avoid a cycle: the records
-/// own the pipeline, which owns this reference.
+/// The pipeline's reference to the replicated state ([`Records`]), which is set when the node joins its cluster. It is
+/// weak to avoid a cycle, because `Records` owns the pipeline.
 pub(super) type JoinedRecords = Arc<OnceLock<Weak<Records>>>;
 
 pub(super) struct Records {
@@ -129,7 +129,8 @@ impl Records {
         Blob(self.replica.share(entry).into())
     }
 
-    /// Encodes a log entry for an answer. Returns `None` if it exceeds `budget`, or is too large for a single record.
+    /// Encodes a notification log entry for an answer to a peer, and deducts its size from `budget`. Returns `None` if
+    /// it exceeds `budget`, or is so large that it has to be sent in several parts.
     pub fn share_entry(key: &LogKey, entry: &LogEntry, budget: &mut ByteBudget) -> Option<Blob> {
         if !Nflog::is_one_record(entry) {
             return None;
@@ -137,7 +138,8 @@ impl Records {
         budget.fit(Blob(Nflog::encode(key, entry).into()))
     }
 
-    /// Merges the records that came with an answer.
+    /// Merges the log entry and the alerts that a peer has attached to its `answer` to a request for permission to
+    /// notify.
     pub fn apply_answer(&self, answer: &Answer) {
         if let Some(entry) = &answer.log {
             self.apply(Kind::Log, &entry.0);
@@ -147,8 +149,8 @@ impl Records {
         }
     }
 
-    /// Merges a peer's record into the local state, and tells the pipeline what has changed. Returns `None` if the
-    /// record is malformed.
+    /// Merges a peer's encoded silence, log entry or alert (`record`) into the local state, and tells the pipeline what
+    /// has changed. Returns `None` if it is malformed.
     pub fn apply(&self, kind: Kind, record: &[u8]) -> Option<Merged> {
         let merged = self
             .replica
@@ -158,7 +160,8 @@ impl Records {
         Some(merged)
     }
 
-    /// Merges the record of an ended alert that a peer's group still has.
+    /// Merges an encoded resolved alert that this node has fetched from a peer, because the peer's group has yet to
+    /// notify it.
     pub fn apply_undelivered_end(&self, record: &[u8]) {
         if let Ok(merged) = self.replica.merge_undelivered_end(record, self.clock.now()) {
             self.on_merged(&merged);
@@ -204,8 +207,8 @@ impl Records {
         recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
     }
 
-    /// Returns the encoded alerts of the group in `ask` that the asking node lacks or may have in an older state, as
-    /// far as they fit into `budget`.
+    /// Returns the alerts to attach to the answer to `ask`, a peer's request for permission to notify a group. They are
+    /// the group's alerts that the peer lacks or may have in an older state, encoded, as far as they fit into `budget`.
     pub fn alerts_for(&self, ask: &Ask, key: &LogKey, budget: &mut ByteBudget) -> Vec<Blob> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
@@ -219,8 +222,8 @@ impl Records {
         sent.map_while(|(_, entry)| budget.fit(self.share(entry))).collect()
     }
 
-    /// Returns the members of the local group that `ask` refers to, and this node's copies of any other alerts that
-    /// `ask` lists.
+    /// Returns this node's copies of the alerts that matter to `ask`, a peer's request for permission to notify a
+    /// group. They are the alerts in the same group here, and any others that `ask` lists.
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);

@@ -20,8 +20,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// The maximum number of groups and ended alerts, together, that are sent to a peer. For groups that do not fit, the
-/// peer keeps its own flush times.
+/// The maximum number of groups plus ended alerts that are sent to a peer which copies this node's flush times after a
+/// start or a pause. For groups that do not fit, the peer keeps its own flush times.
 const SHARED_MAX: usize = 50_000;
 
 pub(super) struct CatchUp {
@@ -31,7 +31,7 @@ pub(super) struct CatchUp {
     placer: Arc<Placer>,
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
-    /// When the last completed catch-up began, or `None` before the first.
+    /// When this node last began to copy its peers' flush times. It is set only once the copying has finished.
     last_run_at: Mutex<Option<Instant>>,
 }
 
@@ -76,8 +76,8 @@ impl CatchUp {
         *self.last_run_at.lock() = Some(began);
     }
 
-    /// Returns the groups to send to a peer that catches up, leaving out alerts that are only on disk. Returns `None`
-    /// while this node has to catch up itself.
+    /// Returns this node's groups, for a peer that copies their flush times after a start or a pause. Unconfirmed
+    /// alerts restored from disk are left out. Returns `None` while this node still has to copy flush times itself.
     pub fn shared(&self) -> Option<Vec<PeerGroup>> {
         let now = self.clock.now();
         if self.is_needed() {

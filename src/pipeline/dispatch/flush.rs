@@ -60,8 +60,8 @@ impl Flusher {
         }
     }
 
-    /// Flushes `group`, unless the timer that was set for `at` is stale. Returns the attempts that the caller has to
-    /// run.
+    /// Flushes `group` when its timer for `at` has expired, unless the group was removed or rescheduled meanwhile.
+    /// Returns the delivery attempts that the caller has to run.
     pub fn flush(&self, group: &Arc<Group>, at: Instant) -> Vec<Attempt> {
         let post_gaps = self.alerts.post_gaps();
         let state = &mut *group.lock();
@@ -137,8 +137,8 @@ impl Flusher {
         reason.is_some()
     }
 
-    /// Records in each member which phase the flush has found, and removes the resolved members that no notification
-    /// still needs.
+    /// Records in each alert of the group whether this flush found it firing or ended. Then removes the resolved alerts
+    /// that no notification still needs.
     fn note_phases(
         &self,
         group: &Arc<Group>,

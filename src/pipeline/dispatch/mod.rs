@@ -261,8 +261,8 @@ impl Dispatcher {
         self.0.placer.report_repost(&blocking::read(&self.0.epoch), entry);
     }
 
-    /// Returns the alerts of the group that a peer asks about. Returns `None` if this node has no such group, or if its
-    /// group key differs from the one in `key`.
+    /// Returns the alerts of the group with the route index `route` and the label fingerprint `group`, to answer a
+    /// peer. Returns `None` if this node has no such group, or if its group key differs from the one in `key`.
     #[must_use]
     pub fn members_of(&self, route: usize, group: Fingerprint, key: &LogKey) -> Option<Vec<Arc<Entry>>> {
         let index = tree::RouteIndex(u32::try_from(route).ok()?);
@@ -333,8 +333,8 @@ impl Dispatcher {
         GroupView::sorted(self.0.groups.all(), |group| GroupView::of(group, now, &self.0.external_url, &select))
     }
 
-    /// Reports whether resolutions of expired alerts are being postponed because of unreachable peers, until when, and
-    /// for which peers. Returns `None` if none is postponed at `now`.
+    /// Reports whether "resolved" notifications for expired alerts are being postponed, because unreachable peers may
+    /// still receive those alerts. The result names the peers and the deadline, and is `None` if nothing is postponed.
     #[must_use]
     pub fn held_ends(&self, now: Time) -> Option<HeldEnds> {
         let mut held = self.0.reporter.held_ends().filter(|held| held.until > now)?;
@@ -365,13 +365,14 @@ impl Dispatcher {
         self.0.deliveries.failing()
     }
 
-    /// Whether any receiver has a fallback, which is a route for `NotificationUndelivered` that watches it.
+    /// Whether the configuration has a route for the alert `NotificationUndelivered` that would report any receiver's
+    /// failed deliveries.
     pub(crate) fn has_watches(&self) -> bool {
         !blocking::read(&self.0.epoch).watches.is_empty()
     }
 
-    /// Takes the firing alerts that this node has failed to deliver since the last call, for the receivers that have a
-    /// fallback.
+    /// Returns and forgets the firing alerts that this node has failed to deliver since the last call. They are
+    /// collected only for receivers whose failures a route for `NotificationUndelivered` reports.
     pub(crate) fn take_failed_first_attempts(&self) -> FailedByIntegration {
         self.0.deliveries.failed_first_attempts.take()
     }
@@ -393,8 +394,8 @@ impl Dispatcher {
         self.integration_statuses_for(group, None)
     }
 
-    /// Returns the statuses like [`Dispatcher::integration_statuses`], each with the time at which `alert` was last
-    /// notified.
+    /// Returns the delivery status of each integration of the group's receiver. If the labels of an `alert` are given,
+    /// each status also says when that alert was last notified.
     #[must_use]
     pub fn integration_statuses_for(&self, group: &GroupSnapshot, alert: Option<&Labels>) -> Vec<IntegrationStatus> {
         self.0.inspector.statuses(group, alert)

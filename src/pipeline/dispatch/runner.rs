@@ -199,7 +199,7 @@ impl Runner {
         });
     }
 
-    /// Runs `attempt`, records and reports its outcome, and releases its concurrency slot.
+    /// Runs a delivery `attempt`, records and reports its outcome, and frees its place under the concurrency limit.
     async fn attempt(&self, attempt: &mut Attempt) {
         let span = self.reporter.attempt_span(attempt);
         let outcome = span.enter(self.attempt_runner.run(attempt)).await;

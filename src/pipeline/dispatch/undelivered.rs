@@ -43,12 +43,13 @@ pub(crate) enum UndeliveredStatus {
     Cleared,
 }
 
-/// The timers of the fallback route that decide when a new `NotificationUndelivered` alert would be sent.
+/// The `group_wait` and `group_interval` that decide how soon a new `NotificationUndelivered` alert would be sent on
+/// its route.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlarmTimers {
     pub group_wait: Duration,
-    /// The route's `group_interval` if the alert would join an existing group, or `None` if it would create one. It is
-    /// zero if the existing group will be gone within `group_wait`.
+    /// The route's `group_interval` if a new `NotificationUndelivered` alert would join an existing group, or `None` if
+    /// it would create one. It is zero if the existing group will be gone within `group_wait`.
     pub joins_interval: Option<Duration>,
 }
 
@@ -63,7 +64,8 @@ pub(crate) struct UndeliveredLookup<'a> {
 }
 
 impl UndeliveredLookup<'_> {
-    /// Returns the status of `entry`, whose delivery to `watched` failed at `failed_at`.
+    /// Returns whether the alert in `entry` is still undelivered, has ended undelivered, or needs no reporting any
+    /// more. Its delivery to the integrations `watched` failed at `failed_at`.
     pub fn status_of(&self, entry: &Entry, watched: &Watched, failed_at: Time) -> UndeliveredStatus {
         let alert = entry.alert();
         let fires = entry.may_fire(self.now);
@@ -136,8 +138,8 @@ impl UndeliveredLookup<'_> {
         stages.mute(labels.fingerprint(), labels)
     }
 
-    /// Returns the timers of the fallback route with the shortest `group_wait`, among those that match the labels
-    /// `alarm`. Returns `None` if no fallback route matches.
+    /// Returns the timing with which a `NotificationUndelivered` alert with the labels `alarm` would be sent. Of the
+    /// routes for that alert that match, the one with the shortest `group_wait` counts. Returns `None` if none matches.
     pub fn timers(&self, alarm: &Labels) -> Option<AlarmTimers> {
         let first = self.fallbacks(alarm).min_by_key(|one| one.route.group_wait)?;
         let group_wait = first.route.group_wait;
@@ -151,8 +153,8 @@ impl UndeliveredLookup<'_> {
         Some(AlarmTimers { group_wait, joins_interval: self.group(first, alarm).map(interval) })
     }
 
-    /// Whether the `NotificationUndelivered` alert `alarm` has done its job. That is so if it is muted, or if one
-    /// fallback route has delivered it and the `group_wait` of all others has passed.
+    /// Whether the `NotificationUndelivered` alert `alarm` has done its job. That is so if it is muted, or if one of
+    /// its routes has delivered it and the `group_wait` of all its other routes has passed.
     pub fn is_reported(&self, alarm: &Alert) -> bool {
         let hash = AlertHash::of(&alarm.labels);
         let has_it = |route: &RouteInfo| {

@@ -20,8 +20,9 @@ impl Finished {
         self.0.lock().insert(hash, fingerprint);
     }
 
-    /// Returns the finished alerts that the receiver may still have as firing, according to the log `entry`. The flag
-    /// beside each alert says whether `entry` already records that a sender has ended that firing.
+    /// Returns the resolved alerts that have left their groups, but that the receiver may still believe to be firing,
+    /// according to the notification log's `entry`. The flag is `true` if `entry` already records that the alert was
+    /// explicitly resolved after that notification.
     pub fn open_in(&self, entry: &LogEntry) -> Vec<(Fingerprint, bool)> {
         let finished = self.0.lock();
         entry

@@ -19,8 +19,9 @@ impl Follower {
         Follower { started_at: parts.clock.now(), peer: parts.peer.clone() }
     }
 
-    /// Moves the group to the flush times of its newest notification, whichever node sent it, if that notification
-    /// listed one of the group's current firings. `is_first` says whether this is the group's first flush.
+    /// Aligns the group's flush times with its newest notification in the log, whichever node sent it, so that all
+    /// nodes flush together. The notification counts only if it was about an alert that has kept firing since.
+    /// `is_first` says whether this is the group's first flush.
     ///
     /// Returns `false` if the current flush has to be skipped in favour of the next one on the new schedule.
     pub fn follow_log(

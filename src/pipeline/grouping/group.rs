@@ -47,36 +47,37 @@ pub(crate) struct GroupState {
     /// The monotonic time of the next flush. A flush timer of this group for any other instant is stale, and is
     /// ignored.
     pub timer_at: Instant,
-    /// One record for each integration that has a due notification which is not delivered yet.
+    /// The retry state of each integration that still has to deliver a notification for this group.
     pub pending: Vec<Pending>,
     /// The number of times that the group was flushed.
     pub flushes: u64,
-    /// The counters with which the decision log folds repeated decisions into one entry. The first is for the whole
-    /// group, and one for each integration follows.
+    /// The counters with which the decision log (the history of why notifications were or were not sent) folds repeats
+    /// into one entry. The first is for the whole group, followed by one for each integration.
     pub runs: Vec<Run>,
     /// Whether the group was removed from `Groups`. A caller that finds this set must look the group up again.
     pub removed: bool,
 }
 
-/// What a group remembers for one integration while a due notification is not delivered.
+/// A group's retry state for one integration, kept until the notification that a flush asked for is delivered.
 pub(crate) struct Pending {
     pub key: LogKey,
     pub undelivered: UndeliveredFirings,
-    /// Whether the next attempt leaves out resolved alerts and those that are only on disk. It is set when the receiver
-    /// has refused a notification that had such alerts beside a new firing.
+    /// Whether the next attempt sends a shorter message, because the receiver has refused the full one with a new
+    /// firing alert. It leaves out resolved alerts, and alerts restored from disk that nobody has confirmed since.
     pub is_shortened: bool,
-    /// Whether the last attempt found that an alert which was due at the flush has been muted since.
+    /// Whether an alert that the last flush wanted to notify has been muted since, as the last delivery attempt found.
     pub is_suspended: bool,
     /// Whether the receiver has also refused the simplified forms of the message, such as plain text, since the last
     /// flush.
     pub has_tried_forms: bool,
     /// How often the mail server has refused this node's login since the last flush.
     pub refused_logins: u32,
-    /// The number (see [`GroupState::flushes`]) of the last flush whose resolved alerts got an extra attempt because a
-    /// delivered message lacked them. Each flush gets at most one such attempt.
+    /// The last flush (by [`GroupState::flushes`]) that was granted an extra delivery attempt, because its delivered
+    /// message lacked some resolved alerts. It limits each flush to one such attempt.
     pub followed_up: u64,
-    /// Whether Alertmanager would already have deleted the group, as far as this integration is concerned. That is so
-    /// if the last flush found only alerts that are over or only on disk, and the receiver awaits no resolution.
+    /// Whether Alertmanager would already have deleted the group, judging by this integration alone. That is so if the
+    /// receiver awaits no "resolved", and the last flush found no firing alert except unconfirmed ones restored from
+    /// disk.
     pub outlives_group: bool,
 }
 
@@ -107,8 +108,8 @@ impl GroupState {
         }
     }
 
-    /// Returns the decision log's repetition counter for the integration at `index`, or for the whole group if `index`
-    /// is `None`.
+    /// Returns the counter with which the decision log folds repeated decisions into one entry. `index` selects an
+    /// integration of the receiver, and `None` selects the whole group.
     pub fn run(&mut self, index: Option<usize>) -> &mut Run {
         let index = index.map_or(0, |index| index + 1);
         if self.runs.len() <= index {
@@ -117,7 +118,7 @@ impl GroupState {
         &mut self.runs[index]
     }
 
-    /// Describes the group's last flush, for the dedup stage.
+    /// Returns the timing of the group's last flush, which the dedup stage compares with the notification log.
     pub fn flush(&self) -> Flush {
         self.schedule.last_flush(self.route.shares_name)
     }

@@ -24,8 +24,8 @@ use crate::{
 /// Identifies a group by the index of its route and the fingerprint of its group labels.
 pub(crate) type GroupId = (RouteIndex, Fingerprint);
 
-/// The estimated memory of one group without its alerts. It includes the group's timer and log entry, and the delivery
-/// and claim that exist while it is notified.
+/// The estimated memory of one group without its alerts. It includes the group's timer, its entry in the notification
+/// log, and the state that is needed while a notification is being delivered.
 const GROUP_BYTES: usize = 2048;
 
 pub(crate) struct Groups {
@@ -116,7 +116,7 @@ impl Groups {
         self.timers.set(state.timer_at, Timer::Flush(group.clone()));
     }
 
-    /// Frees the capacity that an alert storm has left behind.
+    /// Frees the unused capacity of the table of groups, which an alert storm may have left very large.
     pub fn shrink(&self) {
         shrink!(*self.by_id.lock());
     }

@@ -32,7 +32,8 @@ pub(super) enum Trigger {
     Start,
     /// The alert is resolved here, but a peer has notified it as firing.
     Reopened,
-    /// The alert is or was over, and a peer's group still has it. This node is catching up with that peer.
+    /// This node is copying a peer's groups after a start or a pause. The peer's group still has this alert, which is
+    /// resolved or was resolved earlier.
     Adopted,
     /// The configuration was reloaded. `was_grouped` says whether the alert was in a group that the reload has removed.
     Reload { was_grouped: bool },
@@ -45,16 +46,18 @@ enum JoinedAs {
     Firing,
     /// The alert fires according to the disk, and no sender or peer has confirmed that yet.
     OnlyOnDisk,
-    /// The alert was only on disk until this update confirmed it. It may be firing or over.
+    /// The alert was restored from disk, and this update is the first from a sender or a peer since then. It may be
+    /// firing or resolved.
     Confirmed,
-    /// The alert is over, and Alertmanager would create a new group for it, because it never had the group or has lost
-    /// it in a restart.
+    /// The alert is resolved, and would create a new group in Alertmanager. Either the group does not exist, or a
+    /// restarted Alertmanager would have lost it.
     OpeningEnd,
-    /// The alert is over, and none of the other cases applies.
+    /// The alert is already resolved when it joins, and does not count as the start of a new group.
     End,
 }
 
-/// An alert that is about to join a group, with the context that the decision needs.
+/// An alert that is about to join a group, with what is needed to decide whether it may, and how that moves the group's
+/// flush times.
 pub(super) struct Joining<'a> {
     pub nflog: &'a Nflog,
     pub group: &'a Group,
@@ -70,7 +73,8 @@ pub(super) struct Joined {
     kind: JoinedAs,
     snapshot: AlertSnapshot,
     was_muted: bool,
-    /// Whether a sender or a peer has reported this alert to a dormant group, which Alertmanager would have deleted.
+    /// Whether the alert restarts a group that Alertmanager would have deleted by now. Only an alert that a sender or a
+    /// peer has reported can do so.
     wakes_group: bool,
     pub was_member: bool,
     /// Whether the group was empty before.
@@ -84,8 +88,8 @@ impl JoinedAs {
 }
 
 impl Joining<'_> {
-    /// Adds the alert to the group's members, or updates it there. Returns `None` if the alert is over and the group
-    /// has no reason to notify or log that.
+    /// Adds the alert `new` to the group, or updates it there. Returns `None`, and adds nothing, for a resolved alert
+    /// whose resolution the group does not have to notify or write to the notification log.
     pub fn enter(&self, state: &mut GroupState, new: Member) -> Option<Joined> {
         let fingerprint = new.entry.fingerprint();
         let known = state.members.get_mut(fingerprint).map(|member| &*member);
@@ -139,8 +143,9 @@ impl Joining<'_> {
         onset.first_tick(self.route.route.group_wait, self.now)
     }
 
-    /// Returns the first flush time according to the alert's original post, from before the restart. Returns `None`
-    /// unless the alert was only on disk, is now confirmed as firing, is not muted, and still has to be notified.
+    /// Returns when an alert restored from disk should first have been flushed, counted from its post before the
+    /// restart. Returns `None` unless a sender or a peer has just confirmed that it fires, and it is neither muted nor
+    /// notified.
     pub fn tick_before_restart(&self, joined: &Joined) -> Option<Time> {
         let is_confirmed_firing = joined.kind == JoinedAs::Confirmed && self.fires();
         if !is_confirmed_firing || joined.was_muted || self.is_notified_as_firing(&joined.snapshot) {
@@ -181,8 +186,8 @@ impl Joining<'_> {
         }
     }
 
-    /// Adds an alert that is not a member yet, and returns the final `kind`. An alert that is over may be rejected,
-    /// which gives `None`, or may turn out to open the group.
+    /// Adds the alert `new`, which the group does not have yet. Returns the state `kind` in which it joins, changed to
+    /// `OpeningEnd` if a resolved alert starts the group. Returns `None` if the group has no use for a resolved alert.
     fn add(&self, state: &mut GroupState, mut new: Member, mut kind: JoinedAs) -> Option<JoinedAs> {
         if kind == JoinedAs::End {
             let follows_restart = self.is_posted() && is_left_from_restart(state);
@@ -244,14 +249,15 @@ impl Joining<'_> {
         log_entries(self.nflog, self.group, self.route)
     }
 
-    /// Whether the last notification of every integration listed this firing of the alert.
+    /// Whether every integration has already notified the alert in `snapshot` as firing, since the alert last began to
+    /// fire.
     fn is_notified_as_firing(&self, snapshot: &AlertSnapshot) -> bool {
         self.logs().all(|log| Dedup::new(log.as_deref(), None, self.now).notified_as(snapshot) == NotifiedAs::Firing)
     }
 
-    /// Whether an alert that is over may join the group. It may if a receiver still has it as firing, or if it ended
-    /// after the last flush. `follows_restart` says whether a sender has posted it to a group that only alerts from
-    /// disk keep alive.
+    /// Whether a resolved alert may join the group. It may if a receiver still believes that it fires, or if it ended
+    /// after the last flush. `follows_restart` says that a sender has posted it to a group that was only restored from
+    /// disk.
     ///
     /// Older resolutions are rejected, because senders repeat one for 15 minutes, and peers send many after a start.
     fn admits_end(&self, member: &mut Member, follows_restart: bool) -> bool {
@@ -274,8 +280,8 @@ impl Joining<'_> {
         }
     }
 
-    /// Returns the log entry of the first integration that has the alert as firing, and still has to send or log its
-    /// resolution. Returns `None` if there is no such integration.
+    /// Returns the notification log's entry of the first integration that has notified the alert `end` as firing, and
+    /// has yet to send or log its resolution. Returns `None` if there is no such integration.
     fn log_that_awaits(&self, end: &AlertSnapshot) -> Option<Arc<LogEntry>> {
         self.logs().zip(self.route.integrations.iter()).find_map(|(log, integration)| {
             let log = log?;
@@ -284,7 +290,9 @@ impl Joining<'_> {
         })
     }
 
-    /// Whether the alert ended so recently that no flush on any node can have seen it as over.
+    /// Whether the resolved alert `end` ended so recently that no flush on any node can have seen it as resolved.
+    /// `follows_restart` says that the group was only restored from disk, so that its recent flushes did not take
+    /// place.
     fn is_new_end(&self, end: &AlertSnapshot, follows_restart: bool) -> bool {
         let logs: Vec<Arc<LogEntry>> = self.logs().flatten().collect();
         let is_logged =
@@ -301,7 +309,8 @@ impl Joining<'_> {
         logs.iter().all(|log| self.last_tick_of(log) < ended_at)
     }
 
-    /// Returns the latest flush time up to now, on the schedule of the last notification in `log`.
+    /// Returns the group's latest regular flush time up to now, counting in `group_interval`s from the flush of the
+    /// last notification in `log`.
     fn last_tick_of(&self, log: &LogEntry) -> Time {
         grid::last_until(log.due_at, self.now, self.route.route.group_interval)
     }
@@ -316,7 +325,8 @@ pub(super) fn log_entries(
     route.integrations.iter().map(|integration| nflog.peek(&integration.log_key(&group.key)))
 }
 
-/// Whether the group is dormant and has members that are only on disk. A restarted Alertmanager would not have it.
+/// Whether the group exists only because its alerts were restored from disk, and no sender or peer has confirmed them.
+/// A restarted Alertmanager would not have the group.
 fn is_left_from_restart(state: &mut GroupState) -> bool {
     state.is_dormant() && state.members.iter().any(|member| member.only_on_disk)
 }

@@ -1,4 +1,4 @@
-//! Reads the notification log's entries with which a flush compares its group.
+//! Reads a group's entries in the notification log, from which a flush decides whether there is anything new to send.
 
 use std::{cell::LazyCell, collections::HashSet, sync::Arc};
 
@@ -61,8 +61,9 @@ pub(crate) fn integration_entries(
     state.route.integrations.iter().map(integration_entry).collect()
 }
 
-/// Whether `entry` has one of the alerts in `snapshots` as firing. Alerts whose state is in doubt do not count: peers
-/// may have resolved and forgotten an alert that this node has only on disk.
+/// Whether the notification log's `entry` must be kept from expiring, because it lists one of the group's alerts
+/// (`snapshots`) as firing. An alert whose state is uncertain does not count: this node may have restored it from disk
+/// after the peers resolved and forgot it.
 fn is_needed(entry: &LogEntry, snapshots: &[AlertSnapshot]) -> bool {
     let is_certain = |snapshot: &AlertSnapshot| snapshot.phase == Phase::Firing || snapshot.phase.is_resolved();
     snapshots.iter().any(|snapshot| is_certain(snapshot) && entry.has_as_firing(snapshot.hash))

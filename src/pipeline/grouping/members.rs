@@ -29,15 +29,15 @@ pub enum AlertState {
     Suppressed,
 }
 
-/// Whether a member keeps its group alive, or only waits to be removed.
+/// Whether an alert keeps its group alive, or has ended and only waits to be removed from the group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     /// The alert was firing when it joined, or at the last flush.
     Active,
     /// A flush has found the alert resolved. It leaves the group when all integrations have been notified.
     Over,
-    /// The alert is over and would not be in Alertmanager's group, for example because its "resolved" is muted or
-    /// postponed. A group with only idle members starts over with its next alert, and so waits for `group_wait`.
+    /// The alert has ended and Alertmanager would have dropped it, but it stays, for example because its "resolved" is
+    /// muted or postponed. If all alerts of a group are idle, the next alert waits for `group_wait` as in a new group.
     Idle,
 }
 
@@ -84,24 +84,25 @@ impl Member {
         AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
     }
 
-    /// Returns the alert's state like [`Member::snapshot`], but as if this node had missed no post. An expired alert is
-    /// then never in [`Phase::Held`].
+    /// Returns the alert's state at `now`, and takes an expiry at face value. [`Member::snapshot`], in contrast,
+    /// postpones the "resolved" of an expired alert if this node may have missed a post.
     pub fn snapshot_without_hold(&self, now: Time) -> AlertSnapshot {
         let alert = self.entry.lock();
         let phase = Phase::without_hold(&alert, self.entry.source(), self.entry.grace_until(), now);
         AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
     }
 
-    /// Returns the end of the alert's grace period if its `phase` changes then without a post, or else `None`. The
-    /// group needs an extra flush at that time.
+    /// Returns when the group needs an extra flush because this alert's `phase` changes without a post, or `None` if it
+    /// does not. That time is the end of the grace period, in which senders can repost alerts after this node was down.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
         let changes = phase == Phase::InGrace || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 
-    /// Returns what this node's flushes know of the alert's end, for a peer that catches up after a start or a pause.
-    /// Returns `None` if the alert fires and no flush has found it over.
+    /// Describes the alert's end for a peer that copies this node's groups after a start or a pause: when a flush last
+    /// saw it, and whether the alert still keeps its group alive. Returns `None` if the alert fires and no flush saw an
+    /// end.
     pub fn to_peer_end(&self, now: Time) -> Option<PeerEnd> {
         if self.seen_over.is_none() && !self.entry.resolved_at(now) {
             return None;
@@ -110,9 +111,11 @@ impl Member {
         Some(PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over })
     }
 
-    /// Takes over what a peer's flushes know of the alert's end.
+    /// Copies from a peer's group (`theirs`) when a flush saw this alert end, and whether it still keeps the group
+    /// alive.
     ///
-    /// That also confirms a resolution that was only on disk, because the peer would have received any later firing.
+    /// A resolution that this node restored from disk then counts as confirmed, because the peer would have received
+    /// any later firing.
     pub fn adopt(&mut self, theirs: PeerEnd, now: Time) {
         self.seen_over = theirs.seen_over;
         self.role = if !self.entry.resolved_at(now) {
@@ -147,7 +150,7 @@ impl Member {
         self.seen_over >= Some(snapshot.ends_at.max(snapshot.accepted_at))
     }
 
-    /// Whether the alert was last found to be over, so that the sweep may remove it from the group.
+    /// Whether the alert was last found to have ended, so that it may be removed from the group.
     pub fn may_leave(&self) -> bool {
         matches!(self.role, Role::Over | Role::Idle)
     }
@@ -159,7 +162,8 @@ impl Member {
             if self.muted && snapshot.muting != Muting::Interval { AlertState::Suppressed } else { AlertState::Active };
     }
 
-    /// Updates the member's role and `seen_over` from the `snapshot` that the flush at `at` has taken.
+    /// Records whether the flush at `at` found the alert firing or ended, as `snapshot` shows. That decides whether the
+    /// alert keeps its group alive.
     pub fn note_phase(&mut self, snapshot: &AlertSnapshot, at: Time) {
         // After the clock was set back, a `seen_over` in the future would make this a new firing at every flush.
         self.seen_over = self.seen_over.min(Some(at));
@@ -188,7 +192,8 @@ pub(crate) struct Members {
     index: Option<Box<Positions>>,
     /// Whether members were added since the last sort.
     unsorted: bool,
-    /// The index at which [`Members::has_active`] last found an active member. It looks there first.
+    /// The index of the alert that [`Members::has_active`] last found to keep the group alive. The next search tries it
+    /// first.
     active_at: usize,
 }
 
@@ -218,8 +223,9 @@ impl Members {
         self.list.get_mut(position)
     }
 
-    /// Whether any member is neither idle nor only on disk, so that Alertmanager's group would have it too. This has to
-    /// be fast, because it is called for every alert of a storm.
+    /// Whether the group has an alert that Alertmanager's group would have too. Unconfirmed alerts restored from disk
+    /// do not count, nor do ended ones that Alertmanager would have dropped. It must be fast: each alert of a storm
+    /// calls it.
     pub fn has_active(&mut self) -> bool {
         let is_active = |member: &Member| member.role != Role::Idle && !member.only_on_disk;
         if self.list.get(self.active_at).is_some_and(is_active) {

@@ -23,8 +23,8 @@ pub(crate) trait Observer: Send + Sync {
     /// Called when a resolved alert is dropped from its group because its resolution could not be notified in time.
     fn end_given_up(&self);
 
-    /// Called when the retries for the firing alerts in `failed`, which is sorted, have ended without a delivery. An
-    /// alert among them that is over by now will not be tried again.
+    /// Called when `integration` has given up retrying the firing alerts in `failed`, which is sorted. Those that have
+    /// ended meanwhile will never be notified.
     fn never_delivered(
         &self,
         group: &Group,

@@ -82,8 +82,8 @@ impl Placer {
         paths.routes.iter().filter_map(holding).collect()
     }
 
-    /// Removes the evicted `entries` from their groups. Entries are compared by pointer, so an alert that was posted
-    /// again meanwhile has a new entry and stays.
+    /// Removes alerts that the store has evicted from their groups. `entries` are compared by pointer, so an alert that
+    /// was posted again meanwhile has a new entry and stays.
     pub fn evict(&self, epoch: &Epoch, entries: &[Arc<Entry>]) {
         let gone: HashSet<*const Entry> = entries.iter().map(Arc::as_ptr).collect();
         let groups = entries.iter().flat_map(|entry| self.groups_of(epoch, entry));
@@ -119,12 +119,12 @@ impl Placer {
         }
     }
 
-    /// Removes the resolved alerts that a peer's group has already finished with, while this node catches up with that
-    /// peer. An alert stays if `peer_has` it, or if a receiver still has it as firing.
+    /// Removes from `group` the resolved alerts that a peer has already dropped, while this node copies that peer's
+    /// groups after a start or a pause. An alert stays if `peer_has` it, or if a receiver still believes that it fires.
     ///
-    /// Example: an alert is resolved at 40, before any notification, and leaves its group. A new node gets its record
-    /// at 70, and no log entry says that it was dealt with. The same goes for resolutions from before
-    /// `peer_flushed_at`, which a paused node finds in its socket.
+    /// Example: an alert is resolved at 40, before any notification, and leaves its group. A new node gets it from a
+    /// peer at 70, and no log entry says that it was dealt with. The same goes for resolutions from before the peer's
+    /// last flush (`peer_flushed_at`), which a paused node finds in its socket.
     pub fn drop_past_ends(
         &self,
         group: &Arc<Group>,
@@ -150,11 +150,12 @@ impl Placer {
         }
     }
 
-    /// Marks the integrations for which a group of only resolved alerts is finished, while this node catches up with a
-    /// peer that is not sending. The group then starts over with its next alert here, as it does on that peer.
+    /// Marks the integrations that have nothing left to send for `group`, if all its alerts are resolved. The group's
+    /// next alert then waits for `group_wait`, as in a new group.
     ///
-    /// Such a peer keeps an alert that its flush found resolved only if a receiver has refused the notification. The
-    /// notification log shows which integrations still await a resolution.
+    /// It is called when this node copies the group from a peer that is not sending, and makes both behave alike. Such
+    /// a peer keeps a resolved alert after a flush only if a receiver has refused the notification. The notification
+    /// log shows which integrations still await a "resolved".
     pub fn note_refused_ends(&self, group: &Group, state: &mut GroupState) {
         let has_unsent_end = state.members.iter().any(|member| member.role == Role::Over);
         if !has_unsent_end || !state.members.iter().all(Member::may_leave) {
@@ -242,8 +243,8 @@ impl Placer {
         }
     }
 
-    /// Suspends the retries of an undelivered firing that has just ended, if it is silenced or inhibited. A short mute
-    /// may begin and end between two retries, which would then not know that the alert ended while it was muted.
+    /// Suspends the retries of the "firing" notification for an alert that has just ended while silenced or inhibited.
+    /// The retries cannot find that out themselves, because a short mute may begin and end between two of them.
     fn suspend_if_muted(&self, state: &mut GroupState, entry: &Entry, hash: AlertHash, now: Time) {
         let stages = MuteStages { inhibitor: &state.route.inhibitor, silences: &self.silences, interval: None, now };
         if stages.mute(entry.fingerprint(), entry.labels()).is_some() {
@@ -310,8 +311,8 @@ impl Placer {
     }
 }
 
-/// Whether `member` is an explicitly resolved alert that this group no longer has to notify. That is so if no receiver
-/// has it as firing, and it either ended before the flush at `flushed_at`, or is idle and came from a peer.
+/// Whether `member` is an explicitly resolved alert that its group no longer has to notify. No entry in `logs` may list
+/// it as firing. Also, it must have ended before the flush at `flushed_at`, or be a leftover that came from a peer.
 fn is_past_end(member: &Member, flushed_at: Option<Time>, logs: &[Arc<LogEntry>]) -> bool {
     let Some(end) = explicit_end(&member.entry) else {
         return false;

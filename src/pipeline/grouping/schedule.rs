@@ -31,8 +31,8 @@ pub struct Schedule {
     /// The regular flush time that the last flush belongs to. It differs from `flushed_at` after an extra flush, which
     /// a reload or the end of a grace period adds between two regular ones.
     last_tick: Time,
-    /// When the group started over or was reloaded. Notifications of earlier flushes do not count as this group's.
-    /// `None` means that all of them may count.
+    /// The time before which logged notifications belong to an earlier group with the same key. It is set at a reload,
+    /// and when the group begins again with `group_wait`. `None` means that any notification may be this group's.
     since: Option<Time>,
     /// When the group got its first alert.
     began_at: Time,
@@ -46,16 +46,17 @@ pub enum Arrival {
     Opens,
     /// The alert is the first of a group that a reload has created.
     OpensAtReload,
-    /// The alert is over, and recreates its group because a peer has notified it as firing in the flush at `last_tick`.
+    /// The alert is resolved, and recreates its deleted group so that the resolution is sent. A peer has notified it as
+    /// firing, in the flush at `last_tick`.
     Reopens { last_tick: Time },
     /// Alertmanager would have deleted the group, and would create a new one for this alert.
     StartsOver {
-        /// Whether alerts that are only on disk still fire. A first flush that they are waiting for then takes place
-        /// all the same.
+        /// Whether the group still has firing alerts that were restored from disk and are not confirmed yet. A first
+        /// flush that is already scheduled for them is then not postponed.
         keeps_wait: bool,
     },
-    /// Some node already had the alert when the group began here, so the first flush may move forward. Example: a peer
-    /// got alert a at 0, and this node gets b at 1 and a at 2. On both nodes, `group_wait` counts from 0.
+    /// The alert reached some node before the group was created here, so the first flush may come sooner. Example: a
+    /// peer got alert a at 0, and this node gets b at 1 and a at 2. On both nodes, `group_wait` counts from 0.
     AmongFirst,
     /// The alert changes no flush time, and waits for the group's next flush.
     Follows,
@@ -81,8 +82,8 @@ impl Onset {
 }
 
 impl Schedule {
-    /// Creates the schedule of a new group. A peer may have begun the group earlier, so earlier notifications may count
-    /// as this group's.
+    /// Creates the schedule of a new group that is first flushed at `first_tick`. Notifications from before `now` may
+    /// count as this group's, because a peer may have created the group earlier.
     pub fn new(first_tick: Time, now: Time) -> Self {
         Schedule { next: first_tick, anchor: first_tick, last_tick: now, since: None, began_at: now, flushed_at: None }
     }
@@ -113,7 +114,8 @@ impl Schedule {
         Flush { tick: self.last_tick, since: self.since, shares_entry }
     }
 
-    /// Whether some node had already accepted the alert with this `onset` when the group began here.
+    /// Whether an alert belongs to the group's very first alerts: by its `onset`, some node had already accepted it
+    /// when this node created the group.
     pub fn began_with(&self, onset: Onset) -> bool {
         onset.accepted_at <= self.began_at
     }
@@ -149,8 +151,8 @@ impl Schedule {
         }
     }
 
-    /// Adds a flush for an alert from disk that was due at `tick` and is now confirmed. The alert thus does not wait a
-    /// second time for `group_wait`, or for a flush that was lost in the restart.
+    /// Adds a flush for an alert that was restored from disk, should have been flushed at `tick`, and is now confirmed
+    /// by a sender or a peer. It thus does not wait a second time for `group_wait`, or for a flush lost in the restart.
     ///
     /// The flush is at least [`SAME_FLUSH`] away, so that the other alerts of the same post can join first.
     pub fn disk_alert_confirmed(&mut self, tick: Time, now: Time) {
@@ -181,13 +183,14 @@ impl Schedule {
         self.move_grid(self.anchor, interval);
     }
 
-    /// Whether a flush at `tick` belongs to a different series of flush times than this group's last flush.
+    /// Whether a flush at `tick` is out of step with this group's regular flushes, which come once every `interval`.
     pub fn differs_from(&self, tick: Time, interval: Duration) -> bool {
         last_until(tick, self.last_flush_or_start(), interval) != self.last_tick
     }
 
-    /// Moves the flush times to those of a peer, whose notification from the flush at `tick` the current flush has
-    /// found. Returns `false` if the current flush has to be skipped in favour of the next of those times.
+    /// Aligns the group's flush times with a peer that has sent a notification from its flush at `tick`. `is_first`
+    /// says whether the current flush is the group's first. Returns `false` if it has to be skipped in favour of the
+    /// next one.
     pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
         self.move_grid(tick, interval);
         let is_about_to_come = self.next - self.last_flush_or_start() < SAME_FLUSH.min(delta(interval / 2));

@@ -42,7 +42,8 @@ impl GroupSweeper {
         }
     }
 
-    /// Sweeps `group` after a delivery has ended, unless another integration still has a notification pending.
+    /// Removes the resolved alerts from `group` after a delivery has ended, unless another integration still has a
+    /// notification to deliver.
     pub fn delivered(&self, group: &Arc<Group>) {
         let post_gaps = self.alerts.post_gaps();
         let state = &mut *group.lock();

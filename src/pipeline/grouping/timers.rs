@@ -26,9 +26,10 @@ pub(crate) enum Timer {
     Flush(Arc<Group>),
     /// Resumes a delivery whose backoff, or whose wait for the peers, is over.
     Resume(Box<LogKey>),
-    /// Starts the attempts that have waited long enough for a slot under their integration's concurrency limit.
+    /// Starts the delivery attempts that have been queued for too long behind their integration's concurrency limit.
     QueuedAttempts,
-    /// Forces an attempt that still waits for a slot to start, because its send deadline has come.
+    /// Starts a delivery attempt that is still queued behind the concurrency limit, because it may not be delayed any
+    /// longer.
     SendDeadline(Box<LogKey>),
 }
 

@@ -22,7 +22,7 @@ use crate::{
 /// a user has posted.
 const NOT_RECEIVED: &str = "has not been received since";
 
-/// An expected alert from one sender, for display.
+/// The state of an alert that must keep arriving, such as `Watchdog`, from one sender. It is used for display.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExpectedAlert {
     pub name: String,
@@ -63,18 +63,18 @@ pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<Expec
     list
 }
 
-/// One sender's expected alert and the `ExpectedAlertMissing` (the alarm) that belongs to it. The store may lack
-/// either.
+/// An alert that must keep arriving from one sender, paired with the `ExpectedAlertMissing` alert that reports its
+/// absence. The store may lack either.
 pub(super) struct Heartbeat {
     /// The labels of the `ExpectedAlertMissing` alert.
     labels: Labels,
-    /// The expected alerts in the store that map to `labels`. There are several if they differ only in labels that
-    /// `ExpectedAlertMissing` overwrites, such as `severity`.
+    /// The stored alerts whose absence this `ExpectedAlertMissing` would report. There are several if they differ only
+    /// in labels that it overwrites, such as `severity`.
     pub sources: Vec<SourceAlert>,
     pub alarm: Option<Alert>,
 }
 
-/// An expected alert's entry in the store, with a copy of the alert taken at the time of the sweep.
+/// The store's entry for an alert that must keep arriving, with a copy of the alert from when it was last checked.
 pub(super) struct SourceAlert {
     pub entry: Arc<Entry>,
     pub alert: Alert,
@@ -88,7 +88,8 @@ pub(super) enum AlarmPost {
 }
 
 impl Heartbeat {
-    /// Collects the heartbeats of all expected alerts and `ExpectedAlertMissing` alerts in the store, sorted by labels.
+    /// Pairs each stored alert that must keep arriving with the `ExpectedAlertMissing` alert that reports its absence.
+    /// Either may be missing from a pair. The result is sorted by labels.
     pub fn all(expectations: &Expectations, alerts: &Alerts, now: Time) -> Vec<Heartbeat> {
         if expectations.is_empty() {
             return Vec::new();
@@ -113,13 +114,13 @@ impl Heartbeat {
         all.into_values().collect()
     }
 
-    /// The name of the expected alert.
+    /// Returns the `alertname` of the alert that must keep arriving.
     pub fn name(&self) -> &str {
         self.labels.get(EXPECTED_LABEL).unwrap_or_default()
     }
 
-    /// Returns the post that this sweep has to make for the heartbeat's `ExpectedAlertMissing`, or `None` if none is
-    /// needed. That alert fires for at most `retention`.
+    /// Returns the post that raises, refreshes or resolves the `ExpectedAlertMissing` for this expected alert, or
+    /// `None` if none is needed now. `ExpectedAlertMissing` fires for at most `retention`.
     pub fn action(&self, retention: TimeDelta, now: Time) -> Option<AlarmPost> {
         match self.firing_alarm(now) {
             Some(alarm) => self.refresh_or_resolve(alarm, retention, now),
@@ -164,8 +165,8 @@ impl Heartbeat {
         self.sources.iter().max_by_key(|source| (end(&source.alert), source.entry.fingerprint()))
     }
 
-    /// Whether the expected alert has been arriving again since `alarm` was raised. A firing copy alone does not show
-    /// that, because it may have been restored from before the alarm.
+    /// Whether the expected alert has been arriving again since `alarm`, its `ExpectedAlertMissing`, was raised. A
+    /// firing copy alone does not show that, because it may have been restored from before that time.
     fn is_back(&self, alarm: &Alert, now: Time) -> bool {
         self.sources.iter().any(|source| {
             source.outlasts_grace(now) || (!source.alert.resolved_at(now) && source.last_post() >= alarm.starts_at)
@@ -187,7 +188,8 @@ impl Heartbeat {
 }
 
 impl SourceAlert {
-    /// Whether the alert will keep firing for longer than the longest grace period, [`GRACE_MAX`].
+    /// Whether the alert's `endsAt` is more than [`GRACE_MAX`] away, which is the longest time that senders get to post
+    /// again after this node was down. It is `false` for an explicitly resolved alert.
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX
     }
@@ -198,8 +200,8 @@ impl SourceAlert {
         self.alert.updated_at.min(end(&self.alert))
     }
 
-    /// Whether the expected alert has fired again since the resolved `alarm` was raised, so that its current end needs
-    /// a new alarm.
+    /// Whether the expected alert has fired again since `alarm`, its now resolved `ExpectedAlertMissing`, was raised.
+    /// If so, its present absence has to be reported anew.
     fn has_fired_since(&self, alarm: &Alert) -> bool {
         self.last_post() > alarm.newest_start() || end(&self.alert) > end(alarm)
     }
@@ -217,8 +219,8 @@ impl SourceAlert {
     }
 }
 
-/// Whether Carillon has raised `alarm` itself. One that a user posts to test the route is not refreshed, and expires
-/// like any other alert.
+/// Whether Carillon itself has raised the `ExpectedAlertMissing` alert `alarm`. One that a user posts to test the route
+/// is not refreshed, and expires like any other alert.
 fn is_raised_by_sweep(alarm: &Alert) -> bool {
     alarm.annotations.get("summary").is_some_and(|summary| summary.contains(NOT_RECEIVED))
 }

@@ -69,7 +69,8 @@ pub struct Sweeper {
     state: Mutex<BetweenSweeps>,
 }
 
-/// The state that the [`Sweeper`] keeps from one sweep to the next. None of it has to survive a restart.
+/// What the periodic check for missing expected alerts, such as `Watchdog`, remembers from one run to the next. None of
+/// it has to survive a restart.
 #[derive(Default)]
 struct BetweenSweeps {
     config_hash: Option<u64>,
@@ -77,13 +78,13 @@ struct BetweenSweeps {
     /// For each expected alert name, when to warn that it has never arrived. It is `None` once the alert has arrived or
     /// the warning was logged.
     warn_at: BTreeMap<String, Option<Instant>>,
-    /// The resolved alerts that the last sweep no longer needed, each with its `endsAt` at that time. They may be
-    /// garbage-collected unless their end has changed since.
+    /// The resolved alerts that the check for missing expected alerts no longer needs, each with its `endsAt` at the
+    /// last check. They may be garbage-collected unless their end has changed since.
     released: FingerprintMap<Option<Time>>,
     /// The `endsAt` with which each expected alert was last written to disk.
     saved: FingerprintMap<Option<Time>>,
-    /// The expired heartbeat alerts that must not raise `ExpectedAlertMissing`, each with its `endsAt`. See
-    /// [`Sweeper::retire`].
+    /// The heartbeat alerts, such as `Watchdog`, that expired while no route expected them, each with its `endsAt`.
+    /// They must not raise `ExpectedAlertMissing` if a route expects them later.
     retired: FingerprintMap<Option<Time>>,
 }
 
@@ -93,7 +94,8 @@ impl Sweeper {
         Arc::new(Sweeper { started: parts.clock.monotonic(), parts, state: Mutex::default() })
     }
 
-    /// Runs the sweeps for ever. Each sweep first waits until the node has exchanged state with its peers.
+    /// Periodically extends acknowledgements, continues recurring silences, and checks for missing alerts and failed
+    /// deliveries. Each round first waits until the node has exchanged state with its peers. It never returns.
     pub async fn run(self: Arc<Self>) {
         let SweeperParts { clock, intake, peer, external_url, .. } = &self.parts;
         let watch_parts = WatchParts { clock, started_at: self.parts.started_at, intake, peer, external_url };
@@ -119,7 +121,8 @@ impl Sweeper {
         }
     }
 
-    /// Whether garbage collection has to keep this resolved alert for a later sweep.
+    /// Whether garbage collection has to keep this resolved alert, because raising or resolving `ExpectedAlertMissing`
+    /// or `NotificationUndelivered` may still depend on it.
     #[must_use]
     pub fn still_needs(&self, entry: &Entry) -> bool {
         if is_undelivered_alarm(entry.labels()) {
@@ -132,11 +135,11 @@ impl Sweeper {
             && state.released.get(&entry.fingerprint()) != Some(&entry.lock().ends_at)
     }
 
-    /// Marks those of `heartbeats` that have expired and that no route expects, so that they raise no
-    /// `ExpectedAlertMissing` if a route expects them later. They are then also deleted from the disk, so that they
-    /// raise none after a restart either.
+    /// Prevents long-expired heartbeat alerts, such as `Watchdog`, from raising `ExpectedAlertMissing` if a route for
+    /// that is added later. Those that a route already expects are left alone. Once a route expects the others, they
+    /// are also deleted from the disk, so that they raise nothing after a restart either.
     ///
-    /// The caller passes heartbeat alerts that expired long ago, and are kept only for the wall screen.
+    /// The caller passes the `heartbeats` that are kept only for display on the web UI's wall screen.
     pub fn retire(&self, heartbeats: &[Arc<Entry>], now: Time) {
         let mut state = self.state();
         state.retired.retain(|fingerprint, _| self.parts.intake.alerts.get(*fingerprint).is_some());
@@ -149,8 +152,8 @@ impl Sweeper {
         }
     }
 
-    /// Returns `entries` without the alerts that were retired ([`Sweeper::retire`]) and that a route now expects. Those
-    /// were deleted from the disk, and must not be written back.
+    /// Filters the alerts that are about to be written to disk. It removes the long-expired heartbeat alerts that were
+    /// deleted from the disk, so that they raise no `ExpectedAlertMissing` after a restart (see [`Sweeper::retire`]).
     #[must_use]
     pub fn without_retired(&self, mut entries: Vec<Arc<Entry>>) -> Vec<Arc<Entry>> {
         let state = self.state();
@@ -158,7 +161,8 @@ impl Sweeper {
         entries
     }
 
-    /// Locks the state, and first updates the expected alerts if the configuration has changed.
+    /// Locks and returns the sweeper's state. If the configuration has changed, it first reads from the routes again
+    /// which alerts must keep arriving.
     fn state(&self) -> MutexGuard<'_, BetweenSweeps> {
         let mut state = crate::base::blocking::lock(&self.state);
         let loaded = self.parts.config.load();
@@ -274,8 +278,9 @@ impl BetweenSweeps {
         unsaved
     }
 
-    /// Allows the resolved alerts of `heartbeat` to be garbage-collected. Its resolved `ExpectedAlertMissing` has to be
-    /// kept for longer than the resolved alerts that caused it, or they would raise it again.
+    /// Allows garbage collection of the resolved alerts in `heartbeat`: an expected alert and its
+    /// `ExpectedAlertMissing`. The latter has to be kept for longer than the resolved expected alert, which would
+    /// otherwise raise it again.
     fn release(&mut self, heartbeat: &Heartbeat, now: Time) {
         let sources = || heartbeat.sources.iter().map(|source| &source.alert);
         let alarm = heartbeat.alarm.iter().filter(|alarm| {

@@ -1,4 +1,5 @@
-//! Turns flushes and attempts into entries of the decision log.
+//! Turns flushes and delivery attempts into entries of the decision log, which records why each notification was or was
+//! not sent.
 
 use std::{cmp::Reverse, collections::BTreeSet, mem, sync::Arc, time::Duration};
 
@@ -45,7 +46,8 @@ const FAILURES_LISTED: u32 = 10;
 /// belongs to that flush.
 const CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 
-/// The tolerance within which alerts' times in a log entry count as belonging to the same notification.
+/// An alert counts as part of a log entry's last notification if the time at which it was notified is less than this
+/// before the entry's own time.
 const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
 
 pub(super) struct DecisionWriter {
@@ -208,8 +210,8 @@ impl DecisionWriter {
         *state.run(index) = run;
     }
 
-    /// Records the last notification of the log `entry` in the decision log, if a peer sent it and it is not recorded
-    /// yet. Returns whether it was recorded now. The notification thus stays known when that peer is gone.
+    /// Copies a peer's notification from the notification log's `entry` into this node's decision log, so that it stays
+    /// known when that peer is gone. Returns `false` if there was no new notification from a peer to record.
     fn record_peer_notification(
         &self,
         group: &Group,
@@ -253,7 +255,8 @@ impl DecisionWriter {
         true
     }
 
-    /// Builds the decision for a finished attempt from its outcome. The caller adds the request and the alerts.
+    /// Builds the decision log's entry for a finished delivery attempt, which says what happened and why. The caller
+    /// adds the request and the alerts.
     fn decision_of(&self, record: &Record<'_>, moment: Moment) -> Box<Decision> {
         let Target { group, route, integration, key } = &record.attempt.target;
         let request = record.attempt.request.as_ref();
@@ -317,8 +320,8 @@ impl DecisionWriter {
         decision
     }
 
-    /// Adds the group's alerts and their totals to `decision`. In a large group, the `causes` of the notification are
-    /// listed first.
+    /// Adds the group's alerts and their totals to `decision`, an entry of the decision log. A large group is cut
+    /// short, so the alerts that caused the notification (`causes`) are listed first.
     ///
     /// `sent_as` gets an alert's hash and current status. It returns the status with which the alert was sent, or
     /// `None` if it was not sent.
@@ -382,8 +385,8 @@ impl DecisionWriter {
         decision
     }
 
-    /// Returns the peer that has a valid claim on `key`, which means that it is asking or sending, or `None` if no peer
-    /// has.
+    /// Returns the peer that has announced that it is about to send, or is sending, the notification for `key`. Returns
+    /// `None` if no peer has, or if the announcement has expired.
     fn holder(&self, key: &LogKey) -> Option<Claim> {
         let log_count = self.nflog.peek(key).map_or(0, |entry| entry.log_count);
         let (holder, phase) = self.peer.order(key, log_count).holder?;
@@ -395,8 +398,8 @@ impl DecisionWriter {
         Some(Claim { holder, phase })
     }
 
-    /// Returns the name of the peer that sent the last notification in `entry`. Returns `None` if this node sent it, or
-    /// if it is from before `tick`.
+    /// Returns the name of the peer that sent the last notification in the notification log's `entry`. Returns `None`
+    /// if this node sent it, or if it is from before the flush at `tick`.
     fn notified_by_peer(&self, entry: Option<&LogEntry>, tick: Time) -> Option<Arc<str>> {
         let entry = entry.filter(|entry| entry.notified_at >= tick - CLOCK_TOLERANCE)?;
 
@@ -432,9 +435,9 @@ impl Moment {
     }
 }
 
-/// Returns the group's members in the order in which a decision lists them. Only the first [`ALERTS_MAX`] are listed,
-/// so a larger group is sorted: first the `causes` of the notification, then the other sent alerts, then unmuted ones,
-/// each with the newest first.
+/// Returns the group's alerts in the order for an entry of the decision log, which lists at most [`ALERTS_MAX`]. A
+/// larger group is sorted: first the alerts that caused the notification (`causes`), then the other sent ones, then
+/// unmuted ones, each with the newest first.
 fn in_listed_order<'a>(
     state: &'a GroupState,
     causes: &[AlertHash],
@@ -489,8 +492,8 @@ fn describe_request(record: &Record<'_>, request: &Request, moment: Moment) -> A
     }
 }
 
-/// Returns the signature of an attempt's decision. Consecutive decisions with the same signature are only counted.
-/// Returns `None` if this decision always gets its own entry.
+/// Returns a hash by which the decision log recognises that a delivery attempt only repeats the previous one, and
+/// counts it instead of adding an entry. Returns `None` if this attempt always gets its own entry.
 fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> Option<Signature> {
     let holder = decision.claim.as_ref().map_or("", |claim| &claim.holder);
     let signature = Signature::new().with_text(decision.why.as_str()).with_text(holder);
@@ -506,8 +509,8 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
     }
 }
 
-/// Adds the start times of the group's alerts to `signature`. An alert may fire again during a long outage, and its new
-/// firing needs its own entry although the message has the same alerts.
+/// Mixes the start times of the group's alerts into `signature`, the hash by which the decision log recognises repeats.
+/// An alert that fires again during a long outage thus gets its own entry, although the message is the same.
 fn with_starts(signature: Signature, state: &GroupState) -> Signature {
     let starts = state.members.iter().map(|member| shown_start(&member.entry.lock()).timestamp());
     signature.with(starts.fold(0, i64::wrapping_add).cast_unsigned())

@@ -23,7 +23,7 @@ pub(super) struct LogWriter {
     held_ends: Mutex<Option<HeldEnds>>,
 }
 
-/// Logs a line with the fields that identify a [`Target`].
+/// Logs a line with the fields that identify the group and the integration of a notification ([`Target`]).
 macro_rules! log {
     ($level:ident, $target:expr, $($rest:tt)+) => {
         tracing::$level!(
@@ -139,8 +139,9 @@ impl LogWriter {
         );
     }
 
-    /// Warns that resolutions are postponed because peers are unreachable. It warns once for each set of peers, and
-    /// again when the previous deadline has passed.
+    /// Warns that "resolved" notifications for expired alerts are postponed, because unreachable peers may still
+    /// receive those alerts. It warns once for each set of peers, and again when the announced postponement has run
+    /// out.
     fn ends_held(&self, held: &HeldEnds) {
         let previous = self.held_ends.lock().replace(held.clone());
         if previous.is_none_or(|previous| previous.peers != held.peers || previous.until < self.clock.now()) {

@@ -61,8 +61,7 @@ impl Reporter {
         }
     }
 
-    /// Counts and logs a notification that is sent without waiting any longer for the peers, because its send deadline
-    /// has passed.
+    /// Counts and logs a notification that has waited too long for the peers, and is now sent regardless of them.
     pub fn forced(&self, target: &Target) {
         self.metrics.notifications_forced_total.inc();
         self.log.forced(target);

@@ -36,8 +36,8 @@ impl Throttle {
         Some(std::mem::take(&mut streak.unlogged))
     }
 
-    /// Handles a success. Returns how long the integration had been failing if its recovery should be logged, and
-    /// otherwise `None`.
+    /// Notes a successful delivery to an integration. If its recovery should be logged now, returns how long it had
+    /// been failing.
     ///
     /// A recovery counts only when the last line is a minute old. Otherwise a receiver that refuses some messages would
     /// cause a line for each one that it accepts.

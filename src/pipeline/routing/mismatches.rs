@@ -16,27 +16,31 @@ use crate::{
     config::model::Route,
 };
 
-/// The maximum number of routes that one call tries. Each trial walks the tree, which may have thousands of routes.
+/// The maximum number of routes that [`Router::mismatches`] examines when it explains why an alert misses other
+/// receivers. Each route costs a walk of the tree, which may have thousands of routes.
 const TRIALS_MAX: usize = 64;
 
 /// The reasons why an alert does not reach one route of `receiver`.
 #[derive(Debug)]
 pub struct Mismatch {
     pub receiver: Arc<str>,
-    /// The matcher that one label of the alert would have to satisfy, with any value that it accepts. `None` if the
-    /// alert matches the route already.
+    /// The matcher that the alert has to satisfy to match the route, by a change of that one label. `None` if the alert
+    /// matches the route already.
     pub needs: Option<Matcher>,
-    /// The earlier routes without `continue` that take the alert, or could take it once it satisfies `needs`.
+    /// The earlier routes that keep the alert from the wanted route, because they match and have no `continue`. It
+    /// includes those that could match once the alert's label is changed to satisfy `needs`.
     pub taken_by: Vec<Arc<Route>>,
 }
 
-/// A route that the alert matches, along with all of its ancestors, if at most one label is changed to satisfy `needs`.
+/// A route that an alert matches or nearly matches: at most one label has to change, to satisfy the matcher `needs`.
+/// The matchers of the route's ancestors count too.
 struct NearRoute<'r> {
     index: RouteIndex,
     needs: Option<&'r Matcher>,
 }
 
-/// A walk of the tree as if the alert satisfied `needs`, and the routes that come before `path` had `continue`.
+/// A simulated walk of the routing tree, which tests whether an alert could reach the route at the end of `path`. It
+/// pretends that the alert satisfies the matcher `needs`, and that earlier routes have `continue`.
 struct Trial<'a> {
     labels: &'a Labels,
     needs: Option<&'a Matcher>,
@@ -87,8 +91,8 @@ impl Router {
         single.into_iter().chain(double).take(limit).collect()
     }
 
-    /// Simulates the changes that would take the alert to `candidate`, and returns them. Returns `None` if the alert
-    /// would still not end there, because a child route may take it.
+    /// Returns what has to change for an alert with `labels` to reach the route `candidate`, after checking that in a
+    /// simulated walk. Returns `None` if the alert might still end elsewhere, because a child route may take it.
     fn try_out(&self, candidate: &NearRoute<'_>, labels: &Labels) -> Option<Mismatch> {
         let path = path_to(self.root(), candidate.index);
         let mut trial = Trial { labels, needs: candidate.needs, path, taken_by: Vec::new() };
@@ -117,8 +121,8 @@ impl Walker for Trial<'_> {
         (!is_supposed).then(|| self.labels.get(label).unwrap_or_default())
     }
 
-    /// Whether `node` may match. A route that accepts only some of the values that satisfy `needs` counts as matching,
-    /// so that the result holds for all of those values.
+    /// Whether the route `node` may match the alert once one of its labels is changed to satisfy the matcher `needs`.
+    /// It is enough that the route accepts one such value, so that no route which might take the alert is overlooked.
     fn matches(&self, node: &Node) -> bool {
         node.matchers.iter().all(|matcher| match self.needs {
             Some(needs) if needs.name() == matcher.name() => !excludes(needs, matcher),

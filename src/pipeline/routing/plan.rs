@@ -68,12 +68,12 @@ pub(crate) struct Epoch {
     pub routes: Vec<Arc<RouteInfo>>,
     pub inhibitor: Arc<Inhibitor>,
     pub watches: Watches,
-    /// For each route key and receiver, the indices into `routes` of the routes that have them, ascending.
+    /// Maps each pair of route key and receiver name to the indices of its routes in `routes`, ascending.
     by_route_name: HashMap<RouteName, Vec<usize>>,
     by_receiver: HashMap<Arc<str>, Arc<[Arc<IntegrationInfo>]>>,
 }
 
-/// A route's key and receiver.
+/// A route's key and its receiver's name, which identify the route across reloads. Several routes may share them.
 type RouteName = (Arc<str>, Arc<str>);
 
 fn name_of(route: &Route) -> RouteName {
@@ -93,11 +93,12 @@ pub(crate) struct RouteInfo {
     pub templates: Arc<Templates>,
 }
 
-/// An integration with its runtime state: its metrics, its recent latencies, and its key in the `AttemptLimiter`.
+/// An integration with its runtime state, such as its metrics and the latencies of its recent requests.
 pub(crate) struct IntegrationInfo {
     pub notifier: Arc<dyn Notifier>,
     pub send_resolved: bool,
-    /// Whether a fallback route exists for this integration, so that its failures have to be collected.
+    /// Whether a route for the alert `NotificationUndelivered` covers this integration. Its failed deliveries are then
+    /// collected, so that this alert can be raised.
     pub is_watched: bool,
     /// The configured `timeout` of a request; zero if the integration has none.
     pub timeout: Duration,
@@ -133,7 +134,8 @@ impl Epoch {
         found.is_none_or(|integration| integration.send_resolved)
     }
 
-    /// Prepares `plan` for dispatch. Also sets the gauges that count the receivers and integrations in use.
+    /// Builds the dispatcher's routing tree and per-route data from the configuration in `plan`. `number` has to rise
+    /// with each reload. Also sets the gauges that count the receivers and integrations in use.
     pub fn new(plan: &Plan, number: u64, metrics: &Metrics) -> Self {
         let router = Arc::new(Router::new(&plan.route));
         let used = used_receivers(plan);

@@ -38,7 +38,8 @@ pub(super) struct Node {
     by_value: Option<ChildrenByValue>,
 }
 
-/// The input of a walk of the routing tree: an alert's labels, or a simulation with a changed label and changed routes.
+/// Makes the decisions in a walk of the routing tree: which routes match, and where the walk stops. It is either an
+/// alert's real labels, or a simulation that explains why an alert misses a route.
 pub(super) trait Walker {
     /// Returns the value of `label`, which is empty if the label is absent. `None` means that it may have any of
     /// several values.
@@ -55,9 +56,10 @@ pub(super) trait Walker {
 #[derive(Debug)]
 struct ChildrenByValue {
     label: Box<str>,
-    /// For each value of `label`, the indices of the children that accept it, ascending.
+    /// For each value of the indexed label, the indices of the child routes that accept that value, ascending.
     positions: HashMap<Box<str>, Vec<usize>>,
-    /// The indices of the children that require no fixed values of `label`, and so are always tried, ascending.
+    /// The indices of the child routes that require no fixed value of the indexed label, ascending. They are tried for
+    /// every alert.
     rest: Vec<usize>,
 }
 
@@ -83,7 +85,8 @@ pub struct Paths {
 #[derive(Debug, Default)]
 struct PathCache {
     by_alert: FingerprintMap<Arc<Paths>>,
-    /// Each distinct result, keyed by its routes, so that alerts with the same routes share one allocation.
+    /// Each distinct routing result, keyed by its matching routes, so that alerts with the same routes share one
+    /// allocation.
     by_routes: HashMap<Box<[RouteIndex]>, Arc<Paths>>,
 }
 
@@ -101,7 +104,7 @@ impl Router {
         &self.fallbacks
     }
 
-    /// All routes, in the order of their indices.
+    /// Returns all routes in depth-first order, so that a [`RouteIndex`] is a position in the slice.
     #[must_use]
     pub fn routes(&self) -> &[Arc<Route>] {
         &self.routes
@@ -187,7 +190,7 @@ impl Router {
         fallbacks.filter_map(|index| self.routes.get(index.0 as usize)).map(Arc::as_ref).collect()
     }
 
-    /// Drops these alerts from the cache.
+    /// Drops the cached routes of the alerts with these `fingerprints`.
     pub fn forget(&self, fingerprints: &[Fingerprint]) {
         let mut cache = self.lock();
         for fingerprint in fingerprints {
@@ -198,7 +201,7 @@ impl Router {
         }
     }
 
-    /// Frees the capacity that an alert storm has left behind.
+    /// Frees the unused capacity of the cache of routes, which an alert storm may have left very large.
     pub fn shrink(&self) {
         shrink!(self.lock().by_alert);
     }
@@ -276,7 +279,8 @@ impl Walker for &Labels {
 }
 
 impl ChildrenByValue {
-    /// Indexes `children` by the label for which most of them require fixed values. Returns `None` if too few do.
+    /// Builds an index of the routes `children` by the values of one label: the label that most of them match against
+    /// fixed values. Returns `None` if too few do so for an index to pay off.
     fn new(children: &[Node]) -> Option<Self> {
         if children.len() < INDEX_FROM {
             return None;
@@ -316,7 +320,8 @@ impl ChildrenByValue {
         }
     }
 
-    /// Returns the indices of the children that may match an alert whose label has `value`, ascending.
+    /// Returns the indices of the child routes that may match an alert in which the indexed label has `value`,
+    /// ascending.
     fn candidates<'s>(&'s self, value: &str) -> impl Iterator<Item = usize> + use<'s> {
         let named: &[usize] = self.positions.get(value).map_or(&[], Vec::as_slice);
 

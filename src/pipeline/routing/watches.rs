@@ -18,17 +18,20 @@ use crate::{
     config::{Config, Receiver, Route},
 };
 
-/// What a fallback route can watch for failures: the integrations of one kind in one receiver.
+/// The integrations of one kind in one receiver, such as all its webhooks. This is the unit whose failed deliveries the
+/// alert `NotificationUndelivered` reports.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Watched {
     pub receiver: Arc<str>,
     pub kind: Arc<str>,
 }
 
-/// The fallback routes of one configuration, and the integrations that they watch.
+/// The routes that take the alert `NotificationUndelivered` (fallback routes), and the integrations whose failed
+/// deliveries are reported through them.
 #[derive(Default)]
 pub(crate) struct Watches {
-    /// The fallback routes whose receiver has at least one integration.
+    /// The routes for the alert `NotificationUndelivered` whose receiver has at least one integration, and so can
+    /// notify.
     routes: HashSet<RouteIndex>,
     watched: BTreeSet<Watched>,
 }
@@ -45,21 +48,23 @@ pub enum WatchFault {
 }
 
 impl Watched {
-    /// Returns the integrations that a `NotificationUndelivered` alert with `labels` is about; `None` if the label
-    /// `receiver` or `integration` is missing.
+    /// Reads from the `labels` of a `NotificationUndelivered` alert which receiver and kind of integration have failed.
+    /// Returns `None` if the label `receiver` or `integration` is missing.
     #[must_use]
     pub fn of_alarm(labels: &Labels) -> Option<Self> {
         Some(Watched { receiver: labels.get("receiver")?.into(), kind: labels.get("integration")?.into() })
     }
 
-    /// Returns the labels that every `NotificationUndelivered` alert about these integrations has, plus `more`.
+    /// Returns the labels of a `NotificationUndelivered` alert that reports a failure of this receiver and kind of
+    /// integration. `more` has additional labels.
     #[must_use]
     pub fn alarm_labels(&self, more: &[(&str, &str)]) -> Labels {
         let common = [("alertname", UNDELIVERED_ALERT), ("integration", &*self.kind), ("receiver", &*self.receiver)];
         Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
     }
 
-    /// Returns all integrations that a fallback route can watch: those of the receivers that an ordinary route uses.
+    /// Returns the integrations whose failures `NotificationUndelivered` can report. That leaves out unused receivers,
+    /// and receivers that only the routes for that alert use.
     #[must_use]
     pub fn possible(config: &Config, router: &Router) -> BTreeSet<Watched> {
         let routes = (0..).map(RouteIndex).zip(router.routes());
@@ -71,7 +76,8 @@ impl Watched {
         all
     }
 
-    /// Returns the integrations of all receivers that any route uses, fallback routes included.
+    /// Returns each pair of a receiver and one of its kinds of integration, for the `receivers` that the routing tree
+    /// `root` uses.
     #[must_use]
     pub fn candidates(root: &Route, receivers: &[Arc<Receiver>]) -> BTreeSet<Watched> {
         let used = root.used_receivers();
@@ -108,8 +114,8 @@ impl Watches {
         !self.is_empty() && self.watched.contains(&Watched { receiver: receiver.clone(), kind: kind.into() })
     }
 
-    /// Returns the fallback routes that a `NotificationUndelivered` alert with the labels `alarm` reaches, and whose
-    /// receiver has an integration.
+    /// Returns the routes through which a `NotificationUndelivered` alert with the labels `alarm` is reported. A route
+    /// counts only if it exists for that alert, and its receiver has an integration.
     pub fn routes_of(&self, router: &Router, alarm: &Labels) -> Vec<RouteIndex> {
         let mut found = router.walk(alarm);
         found.retain(|index| self.routes.contains(index));
@@ -117,8 +123,8 @@ impl Watches {
     }
 }
 
-/// Whether a fallback route watches the receiver in the `receiver` label of `alarm`. If `alarm` has an `integration`
-/// label, that kind of integration must be watched.
+/// Whether `config` has a route that would report failed deliveries to the receiver named in `alarm`, the labels of a
+/// `NotificationUndelivered` alert. An `integration` label narrows the test to that kind of integration.
 #[must_use]
 pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
     let router = Router::new(&config.route);

@@ -16,31 +16,37 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// How long after its expiry an alarm is still resumed. An alarm expires without being resolved if all nodes were down.
+/// How long after its expiry a `NotificationUndelivered` alert may still be made to fire again. It expires without
+/// being resolved if all nodes were down.
 const RESUMED_WITHIN: TimeDelta = TimeDelta::hours(1);
-/// How long an alarm that a peer has resolved still covers its alerts. The log entry or silence that caused the
-/// resolution may arrive that much later.
+/// How long after a peer has resolved a `NotificationUndelivered` alert no new one is raised for the same alerts. The
+/// log entry or silence that caused the resolution may arrive here that much later.
 const REASON_FOLLOWS_WITHIN: TimeDelta = TimeDelta::seconds(10);
-/// The maximum number of garbage-collected alerts that a node remembers for each firing alarm. That bounds its memory
-/// while the fallback receiver fails too.
+/// The maximum number of undelivered alerts that a node remembers after their garbage collection, for each firing
+/// `NotificationUndelivered`. That bounds the memory while the receiver of that alert fails too.
 const COLLECTED_MAX: usize = 100;
 
-/// A `NotificationUndelivered` alert that some node has raised, as one sweep sees it.
+/// A `NotificationUndelivered` alert that some node has raised, with what the current check for undelivered alerts has
+/// found out about it.
 pub struct Alarm {
     pub alert: Alert,
-    /// Whether the alarm is to keep firing: no node has resolved it, and it has not been expired for
-    /// [`RESUMED_WITHIN`].
+    /// Whether this `NotificationUndelivered` alert is to keep firing: no node has resolved it, and it has not been
+    /// expired for [`RESUMED_WITHIN`].
     pub is_open: bool,
-    /// Whether the fallback receivers were notified of the alarm, or it is muted or too old to wait for that.
+    /// Whether this `NotificationUndelivered` alert has reached its own receivers. It also counts as reported if it is
+    /// muted, or too old to wait for any longer.
     pub is_reported: bool,
-    /// Whether the alarm also stands for alerts that its description only counts.
+    /// Whether this `NotificationUndelivered` alert reports more alerts than its description lists by name.
     pub has_unlisted: bool,
-    /// Whether this sweep has found an alert in the store that the alarm covers, and that still needs the alarm.
+    /// Whether the current check has found a stored alert for whose failed delivery this `NotificationUndelivered` has
+    /// to keep firing.
     pub is_needed: bool,
-    /// The number of garbage-collected alerts that this sweep has found the alarm to cover.
+    /// How many of the alerts that this `NotificationUndelivered` reports have been garbage-collected, as counted in
+    /// the current check.
     collected: usize,
     listed: Vec<Fingerprint>,
-    /// The lowest severity among the `listed` alerts, or `None` if none of them is in the store.
+    /// The lowest severity among the undelivered alerts that the description lists, or `None` if none of them is in the
+    /// store.
     lowest: Option<Level>,
     ends_at: Time,
     only_on_disk: bool,
@@ -71,8 +77,8 @@ impl Alarm {
         })
     }
 
-    /// Whether this alarm already reports the undelivered firing in `failure`, so that no further alarm is needed for
-    /// it.
+    /// Whether this `NotificationUndelivered` alert already reports the failed delivery `failure`, so that no further
+    /// one has to be raised. `status` says what has become of the undelivered alert since.
     pub fn covers(&self, failure: &FailedFirstAttempt, status: UndeliveredStatus, now: Time) -> bool {
         if !self.counts(failure) && !self.listed.contains(&failure.entry.fingerprint()) {
             return false;
@@ -82,8 +88,8 @@ impl Alarm {
         self.is_open || (failure.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(status)))
     }
 
-    /// Whether the firing in `failure` counts as one of the alarm's unlisted alerts. It does if it would have been
-    /// among them, had its failure been known when the alarm was raised.
+    /// Whether the undelivered alert in `failure` is among those that this `NotificationUndelivered` only counts,
+    /// without listing them. It is if it would have been counted, had its failure been known at the time of raising.
     ///
     /// This has to be inferred, because a complete list of a storm's alerts would be unbounded.
     fn counts(&self, failure: &FailedFirstAttempt) -> bool {
@@ -107,16 +113,16 @@ impl Alarm {
         }
     }
 
-    /// Counts a garbage-collected alert that this alarm covers, and returns whether it may be remembered under
-    /// [`COLLECTED_MAX`]. Such an alert needs a new alarm if this one ends before it is reported.
+    /// Counts an undelivered alert that was garbage-collected, and returns whether [`COLLECTED_MAX`] leaves room to
+    /// remember it. It is remembered to be reported again if this `NotificationUndelivered` ends before it is sent.
     pub fn try_keep_collected(&mut self) -> bool {
         self.collected += 1;
         self.collected <= COLLECTED_MAX
     }
 
-    /// Returns the post that updates this alarm, or `None` if none is needed now. The post resolves the alarm if no
-    /// alert needs it. Otherwise it refreshes the alarm, and drops the alerts that were delivered or muted from its
-    /// description.
+    /// Returns the post that updates this `NotificationUndelivered` alert, or `None` if none is needed now. The post
+    /// resolves it if nothing is left to report. Otherwise the post refreshes it, and drops the alerts that were
+    /// delivered or muted from its description.
     pub fn next_post(
         &self,
         watched: &Watched,

@@ -47,31 +47,32 @@ pub(super) struct WatchParts<'a> {
     pub external_url: &'a Arc<str>,
 }
 
-/// Raises, refreshes and resolves `NotificationUndelivered` alerts (alarms), and keeps its state between those sweeps.
+/// Periodically raises, refreshes and resolves `NotificationUndelivered` alerts, and remembers this node's failed
+/// deliveries in between.
 #[derive(Default)]
 pub(super) struct UndeliveredWatcher {
     failed: BTreeMap<Watched, FailedFirings>,
     alarms: Vec<Fingerprint>,
-    /// The dispatcher's `change_count` when the store was last searched for `alarms`. The search is repeated only after
-    /// a change.
+    /// The dispatcher's count of alert changes when the store was last searched for `NotificationUndelivered` alerts.
+    /// The search is repeated only when that count has moved.
     searched_at: Option<u64>,
 }
 
-/// The firings that this node has failed to deliver to one watched integration.
+/// The firing alerts that this node has failed to deliver to one kind of integration in one receiver, by fingerprint.
 type FailedFirings = BTreeMap<Fingerprint, FailedFiring>;
 
 struct FailedFiring {
     failure: FailedFirstAttempt,
-    /// Whether the alert is over and has been reported. It is still remembered, because its retries go on and may
-    /// outlast its alarm.
+    /// Whether the undelivered alert has ended, and a `NotificationUndelivered` alert has reported it. It is still
+    /// remembered, because its retries go on and may outlast that report.
     is_done: bool,
-    /// Whether the alert was garbage-collected while a firing alarm covered it.
+    /// Whether the undelivered alert was garbage-collected while a firing `NotificationUndelivered` reported it.
     is_collected: bool,
 }
 
 impl UndeliveredWatcher {
     /// Checks for undelivered alerts every few seconds, and returns when the next check would be after `end`. Returns
-    /// at once if there is no fallback route, no alarm and no failure.
+    /// at once if there is no failed delivery, no `NotificationUndelivered` alert, and no route for one.
     pub async fn sweep_until(&mut self, end: Instant, parts: &WatchParts<'_>) {
         while parts.intake.dispatcher.has_watches() || !self.alarms.is_empty() || !self.failed.is_empty() {
             let turn = parts.next_turn();
@@ -156,11 +157,11 @@ impl UndeliveredWatcher {
     }
 }
 
-/// Returns the undelivered alerts that firing `NotificationUndelivered` alerts (alarms) list. Garbage collection has to
-/// keep them, because their labels are needed to tell whether they are delivered or muted later.
+/// Returns the alerts that firing `NotificationUndelivered` alerts list in their descriptions. Garbage collection has
+/// to keep them, because their labels are needed to tell whether they are delivered or muted later.
 ///
-/// An alarm that also counts unlisted alerts contributes none. Otherwise a silence for the listed alerts would resolve
-/// the alarm for all.
+/// An incomplete list, which ends with a count of further alerts, is skipped. Otherwise a silence for the listed alerts
+/// would resolve `NotificationUndelivered` for the unlisted ones too.
 #[must_use]
 pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint> {
     let mut listed = BTreeSet::new();
@@ -182,10 +183,10 @@ pub fn listed_as_undelivered(intake: &Intake, now: Time) -> BTreeSet<Fingerprint
 }
 
 impl WatchParts<'_> {
-    /// Returns the time of this node's next sweep, which is staggered by the node's position.
+    /// Returns when this node next checks for undelivered alerts. The time is staggered by the node's position.
     ///
-    /// The nodes sweep one after the other, so that each knows the alarms that the previous one has raised. Two nodes
-    /// that swept together might divide the alerts differently, and raise different alarms for them.
+    /// Each node thus knows the `NotificationUndelivered` alerts that the previous one has raised. Two nodes that
+    /// checked at once might divide the undelivered alerts differently, and report them twice.
     fn next_turn(&self) -> Instant {
         let position = self.peer.position();
         let index = position.wait.as_millis().checked_div(position.peer_timeout.as_millis()).unwrap_or(0);
@@ -196,8 +197,8 @@ impl WatchParts<'_> {
         self.clock.monotonic() + Duration::from_millis(left as u64)
     }
 
-    /// Returns the posts of one sweep for the integration `watched`: updates of its existing `alarms`, and new alarms
-    /// for the firings in `failed` that none of them covers.
+    /// Returns the `NotificationUndelivered` alerts to post for the integration `watched`: updates of the existing ones
+    /// (`alarms`), and new ones for the undelivered alerts in `failed` that are not reported yet.
     fn posts(
         &self,
         watched: &Watched,
@@ -226,8 +227,8 @@ impl WatchParts<'_> {
         posts
     }
 
-    /// Returns the firings in `failed` that need an alarm and are not covered by any of `alarms`. It also removes from
-    /// `failed` the firings that need no alarm any more, and sets `is_needed` on each alarm that a firing still needs.
+    /// Returns the undelivered alerts in `failed` that no existing `NotificationUndelivered` alert (`alarms`) reports
+    /// yet. Also drops from `failed` those that need no report any more, and marks the `alarms` that must keep firing.
     fn find_uncovered(
         &self,
         watched: &Watched,

@@ -1,5 +1,5 @@
-//! Raises `NotificationUndelivered` alerts (*alarms*) for the undelivered alerts that no alarm covers yet. It decides
-//! how many alarms to raise, and when.
+//! Decides how many new `NotificationUndelivered` alerts (*alarms*) to raise, and when, for the undelivered alerts that
+//! none reports yet.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,22 +20,24 @@ use crate::{
     },
 };
 
-/// The maximum number of separate alarms within [`STORM_WINDOW`]. More than that is a *storm*, in which all undelivered
-/// alerts share one alarm.
+/// The maximum number of separate `NotificationUndelivered` alerts for one integration within [`STORM_WINDOW`]. Beyond
+/// it, all further undelivered alerts are reported together in one.
 const SINGLE_ALARMS_MAX: usize = 4;
 const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
-/// The time after a failure by which the next node has tried a refused notification too, with the default peer timeout.
+/// How long after a receiver has refused a notification the next node has tried to send it too, with the default peer
+/// timeout.
 const TAKEOVER_TIME: Duration = Duration::from_secs(20);
-/// The minimum wait after a failure before an alarm is raised. By then all groups of one flush have failed, so that the
-/// alarm can list the most severe alerts of them all.
+/// The minimum wait between a failed delivery and raising `NotificationUndelivered`. By then all groups that were
+/// flushed together have failed, so that it can list the most severe alerts of them all.
 const GATHER_TIME: Duration = Duration::from_secs(1);
-/// How much later than `group_wait` after the failure an alarm may be sent.
+/// The tolerated delay of a `NotificationUndelivered` notification. Ideally it is sent its route's `group_wait` after
+/// the failed delivery.
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 
-/// Builds the new alarms for one watched integration.
+/// Builds new `NotificationUndelivered` alerts for the failed deliveries to one kind of integration in one receiver.
 pub struct AlarmRaiser<'a> {
     pub watched: &'a Watched,
-    /// The alarms already raised for `watched`.
+    /// The `NotificationUndelivered` alerts that already exist for this receiver and kind of integration.
     pub alarms: &'a [Alarm],
     pub lookup: &'a UndeliveredLookup<'a>,
     pub has_peers: bool,
@@ -43,8 +45,9 @@ pub struct AlarmRaiser<'a> {
 }
 
 impl AlarmRaiser<'_> {
-    /// Returns the posts that raise alarms for the `uncovered` firings: one alarm for each alert name, or a single one
-    /// if that would make too many. Each alarm lists its most severe alert first.
+    /// Returns new `NotificationUndelivered` alerts for the failed deliveries in `uncovered`, which none reports yet.
+    /// There is one for each alert name, or a single one if that would make too many. Each lists its most severe alert
+    /// first.
     pub fn posts(&self, mut uncovered: Vec<&FailedFirstAttempt>) -> Vec<Posted<'static>> {
         sort_for_listing(&mut uncovered);
         let mut by_name: BTreeMap<&str, Vec<&FailedFirstAttempt>> = BTreeMap::new();
@@ -60,15 +63,16 @@ impl AlarmRaiser<'_> {
         }
     }
 
-    /// Returns the number of separate alarms that may still be raised before [`SINGLE_ALARMS_MAX`] is reached.
+    /// Returns how many more separate `NotificationUndelivered` alerts may be raised before [`SINGLE_ALARMS_MAX`] is
+    /// reached.
     fn alarms_left(&self) -> usize {
         let is_recent = |alarm: &&Alarm| alarm.is_open && self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
         SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }
 
-    /// Returns the post that raises one alarm for `alerts`. Returns `None` if it is too early, or if no fallback route
-    /// would take the alarm.
+    /// Returns the post that raises one `NotificationUndelivered` for all `alerts`, or `None` if it is too early or no
+    /// route would take it. `is_storm` says that the limit of separate ones is reached, so that none is raised early.
     fn post(&self, alerts: &[&FailedFirstAttempt], is_storm: bool) -> Option<Posted<'static>> {
         let now = self.lookup.now;
         let first = alerts.first()?;
@@ -84,8 +88,9 @@ impl AlarmRaiser<'_> {
         Some(post(&labels, &text::annotations(self.watched, alerts), &link, failed_at, now + ALARM_LIFETIME))
     }
 
-    /// Returns the labels for a new alarm, with an id that makes them differ from those of all known alarms. The id is
-    /// derived from the firing in `first`, so two nodes that raise an alarm for the same firing choose the same labels.
+    /// Returns the labels for a new `NotificationUndelivered` alert, with an id that no existing one has. The id is
+    /// derived from `first`, the first undelivered alert that it lists, so two nodes that report it choose the same
+    /// labels.
     fn new_labels(&self, first: &FailedFirstAttempt, title: &str) -> Option<Labels> {
         let firing = xxh64(&first.entry.fingerprint().digits(), first.entry.lock().firing_number);
         let labels = |number: u64| {
@@ -98,8 +103,8 @@ impl AlarmRaiser<'_> {
     }
 }
 
-/// Sorts `alerts` by severity, the most severe first. Within a severity, each name comes once before any comes twice,
-/// because an alarm lists only ten alerts.
+/// Sorts undelivered `alerts` for the description of `NotificationUndelivered`, the most severe first. Within a
+/// severity, each name comes once before any comes twice, because only ten alerts are listed.
 fn sort_for_listing(alerts: &mut Vec<&FailedFirstAttempt>) {
     alerts.sort_by_cached_key(|failure| failure.entry.labels().clone());
 
@@ -116,12 +121,12 @@ fn sort_for_listing(alerts: &mut Vec<&FailedFirstAttempt>) {
     alerts.extend(ranked.into_iter().map(|(_, failure)| failure));
 }
 
-/// Whether to raise an alarm now, `failed_for` after the failure, so that it is sent about `group_wait` after the
-/// failure.
+/// Whether to raise `NotificationUndelivered` now, when a delivery has been failing for `failed_for`. The aim is that
+/// it is sent about its route's `group_wait` after the failure.
 ///
-/// An alarm's `startsAt` is the time of the failure. So it is flushed at once if it is older than `group_wait`, and
-/// otherwise waits for a whole `group_wait`. It is raised early where possible, because only a raised alarm survives
-/// this node.
+/// Its `startsAt` is the time of the failure. So it is flushed at once if that is longer ago than `group_wait`, and
+/// otherwise waits for a whole `group_wait`. It is raised early where possible, because it would be lost if this node
+/// died before raising it.
 fn is_time_to_raise(failed_for: Duration, timers: AlarmTimers, is_storm: bool, has_peers: bool) -> bool {
     let AlarmTimers { group_wait, joins_interval } = timers;
     let least = if has_peers || is_storm { TAKEOVER_TIME } else { GATHER_TIME };

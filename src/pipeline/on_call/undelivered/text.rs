@@ -9,7 +9,8 @@ use crate::{
     pipeline::{delivery::failed_first_attempts::FailedFirstAttempt, routing::watches::Watched},
 };
 
-/// The maximum number of alerts that a description lists. Further alerts are only counted.
+/// The maximum number of undelivered alerts that the description of a `NotificationUndelivered` alert lists. Further
+/// ones are only counted.
 const LISTED_MAX: usize = 10;
 const NAME_CHARS_MAX: usize = 100;
 const LABELS_CHARS_MAX: usize = 600;
@@ -19,8 +20,8 @@ const TEXT_CHARS_MAX: usize = 300;
 pub const ALERT_LABEL: &str = "alert";
 const DESCRIPTION: &str = "description";
 
-/// Returns the value of the label `alert`, which default templates show in the title. It is the first alert's name,
-/// followed by "and N more" if the names differ.
+/// Returns the label `alert` of a `NotificationUndelivered` that reports `alerts`, which default templates show in the
+/// title. It is the first alert's name, followed by "and N more" if the names differ.
 pub fn title(alerts: &[&FailedFirstAttempt]) -> String {
     let name = alerts.first().map_or("", |first| first.entry.name());
     let shown = if name.is_empty() { "unnamed".to_owned() } else { one_line(name, NAME_CHARS_MAX) };
@@ -32,8 +33,8 @@ pub fn title(alerts: &[&FailedFirstAttempt]) -> String {
     }
 }
 
-/// Whether an alarm's `title` stands for alerts of several names, as in "A and 2 more". An alert's name may itself end
-/// in " more", but then the first line of the description begins with the whole title.
+/// Whether the `title` of a `NotificationUndelivered` alert stands for alerts of several names, as in "A and 2 more". A
+/// single name may itself end in " more", but then the description in `annotations` begins with the whole title.
 pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
     title.ends_with(" more") && !lines(annotations).next().is_some_and(|line| line.starts_with(title))
 }
@@ -80,12 +81,13 @@ pub fn listed(annotations: &Labels) -> impl Iterator<Item = Fingerprint> {
     lines(annotations).filter_map(fingerprint_in)
 }
 
-/// Whether the description ends with a count of further alerts that it does not list.
+/// Whether the description in the `annotations` of a `NotificationUndelivered` alert ends with a count of further
+/// undelivered alerts, which it does not list.
 pub fn has_unlisted(annotations: &Labels) -> bool {
     lines(annotations).any(|line| fingerprint_in(line).is_none())
 }
 
-/// Returns `annotations` with the lines of `alerts` removed from the description.
+/// Returns the `annotations` of a `NotificationUndelivered` alert without the description's lines about `alerts`.
 pub fn without(annotations: &Labels, alerts: &[Fingerprint]) -> Labels {
     let is_kept = |line: &&str| fingerprint_in(line).is_none_or(|alert| !alerts.contains(&alert));
     let description = lines(annotations).filter(is_kept).collect::<Vec<_>>().join("\n");
