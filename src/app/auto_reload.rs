@@ -45,8 +45,8 @@ impl Watch {
         Watch { paths: [path].into_iter().chain(extra_file).collect(), interval, seen: Mutex::default() }
     }
 
-    /// Calls `load`, and remembers the checksums of the files. Each checksum is taken before its files are used, so
-    /// that a change in between is not missed.
+    /// Calls `load` to read the configuration, and remembers the checksums of its file and templates, to detect later
+    /// changes. Each checksum is taken before its files are used, so that a change in between is not missed.
     pub fn around(&self, load: impl FnOnce() -> Result<Loaded, ConfigError>) -> Result<Loaded, ConfigError> {
         let file = checksum(&self.paths);
         let loaded = load();

@@ -30,11 +30,13 @@ pub enum SetupError {
     Tls(#[from] TlsFileError),
 }
 
-/// This node's name and generation, as stored in the data directory.
+/// This node's name in the cluster and its generation, by which peers recognise a restart. Both are stored in the data
+/// directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub name: String,
-    /// The highest generation that this node has ever used in the cluster, or 0 if it has used none.
+    /// The highest generation number that this node has announced to the cluster, or 0 if none. Peers recognise a
+    /// restart by a new generation.
     pub generation: u64,
 }
 

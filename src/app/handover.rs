@@ -24,17 +24,19 @@ use crate::{
 
 /// The time between two checks of the cluster's members.
 const STEP: Duration = Duration::from_millis(500);
-/// The pause between two reads of an Alertmanager's alerts is this node's uptime divided by this number. Only a node
-/// that has just started lacks the alerts that Prometheus resends.
+/// Divides this node's uptime to give the pause between two copies of an Alertmanager's alerts. The pause may grow,
+/// because Prometheus's own resends soon give a new node all alerts.
 const AGE_PER_PAUSE: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
-/// The minimum pause between two reads, as a multiple of the time that the last read took. [`PAUSE_MAX`] still applies.
+/// The minimum pause between two requests for an Alertmanager's alerts, as a multiple of the time that the last one
+/// took. [`PAUSE_MAX`] still applies.
 const PAUSE_FACTOR: u32 = 9;
 /// The timeout for an Alertmanager's status and metrics. It is short, because the address of a pod that has just ended
 /// does not answer at all.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
 const LIST_LIMIT: Duration = Duration::from_secs(5);
-/// The maximum age of a copy that is taken over. Too many alerts of an older copy may have ended.
+/// The maximum age of this node's copy of an Alertmanager's alerts at which it is still imported, once the last
+/// Alertmanager has left. Too many alerts of an older copy may have ended.
 const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
 /// The port and the route prefix of this node's API. The Alertmanager that this node replaced had the same flags, so
@@ -156,8 +158,9 @@ impl Handover {
         }
     }
 
-    /// Fails if `peer` is known to have a different configuration file, since its alerts may be another team's. A peer
-    /// that once had this node's file stays accepted, because a change does not reach all nodes at once.
+    /// Checks that the alerts of the Alertmanager `peer` may be copied. Fails if it is known to have a different
+    /// configuration file, since its alerts may be another team's. A peer that once had this node's file stays
+    /// accepted, because a change does not reach all nodes at once.
     async fn check(&mut self, peer: &Member) -> Result<(), String> {
         self.check_name(peer).await?;
         if self.same_file.get(&peer.name) == Some(&true) {

@@ -235,8 +235,8 @@ impl Janitor {
         }
     }
 
-    /// Garbage-collects the resolved alerts that are no longer needed by a notification, the on-call sweep, a peer or
-    /// the web UI's wall screen. Also shrinks the notification log if it is over its memory limit.
+    /// Garbage-collects the resolved alerts, except those still needed for a notification, for a peer, for the web UI's
+    /// wall screen, or to detect missing and undelivered alerts. Also shrinks the notification log to its memory limit.
     fn collect_alerts(&self) {
         let now = self.clock.now();
         // Resolved alerts are kept for a returning node that may have missed their end, but not if memory is short.

@@ -37,7 +37,8 @@ pub const EXTERNAL_URL: &str = "http://alertmanager.example.org";
 const GENERATOR_URL: &str = "http://prometheus.example.org/graph";
 /// How long before their scripted time silences are changed, so that they precede the alerts and flushes of that time.
 const AHEAD: TimeDelta = TimeDelta::milliseconds(1);
-/// The longest step of virtual time between two checks of whether the listener has stopped the rehearsal.
+/// The longest step by which a rehearsal advances virtual time, before it checks whether the caller's callback has
+/// asked it to stop.
 const STRIDE: TimeDelta = TimeDelta::minutes(10);
 
 /// The input of a rehearsal: its period, and which alerts fire and which silences exist at which times.
@@ -209,7 +210,8 @@ pub fn joined(firings: &[Firing]) -> Vec<Firing> {
     all
 }
 
-/// The channel through which a rehearsal's events reach the listener. Sending `None` marks the end of the events.
+/// The channel that carries a rehearsal's notifications and decisions to the caller's callback. Sending `None` marks
+/// the end.
 #[derive(Clone)]
 struct EventSink {
     sender: SyncSender<Option<Event>>,
@@ -223,7 +225,7 @@ impl EventSink {
     }
 }
 
-/// A guard that marks the end of the events when it is dropped, even after a panic.
+/// A guard that tells the caller that a rehearsal has no more events when it is dropped, even after a panic.
 struct EndGuard(EventSink);
 
 impl Drop for EndGuard {
@@ -245,7 +247,8 @@ impl Notifier for Recorder {
     }
 }
 
-/// One action of a script, with the index of its silence or firing. Steps at the same time run in the variants' order.
+/// One action in a rehearsal's script, with the index of the scripted silence or alert that it concerns. Steps at the
+/// same time run in the variants' order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Step {
     Silence(usize),
@@ -385,8 +388,8 @@ fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
     Draft { starts_at: Some(from), ends_at, comment: silence.comment.clone(), ..acknowledgement }
 }
 
-/// Expires a silence that would otherwise renew itself: the acknowledgement `id`, or all windows of a recurring
-/// silence.
+/// Ends a rehearsal's `scripted` silence that would otherwise renew itself. That is the `ACK!` silence `id`, or every
+/// silence that a recurring (`EVERY!`) one has created.
 async fn end_silence(node: &Node, id: Option<&SilenceId>, scripted: &ScriptedSilence) {
     let schedule = scripted.comment.strip_prefix("EVERY!").map(str::trim);
     for silence in node.api.silences.all() {

@@ -140,7 +140,8 @@ impl Planner {
         Ok((templates, integrations))
     }
 
-    /// Whether [`Planner::plan`] would accept the files as they are now. Nothing is applied.
+    /// Whether a reload would succeed with the configuration file and the files that it names as they are now. Nothing
+    /// is applied.
     fn would_succeed(&self) -> bool {
         let Ok(loaded) = self.read() else { return false };
         if self.receivers(&loaded).is_err() {
@@ -150,8 +151,8 @@ impl Planner {
         loaded.config.tracing.as_ref().is_none_or(|config| otlp::is_usable(config, &self.client_options()))
     }
 
-    /// Builds the templates, the used receivers and the inhibition rules of `loaded`, and logs its warnings. Also
-    /// applies the section `tracing`, as the last step that can fail.
+    /// Turns the configuration `loaded` into the dispatcher's input: builds its templates, integrations and inhibitor,
+    /// and logs its warnings. Also applies the section `tracing`, as the last step that can fail.
     pub fn plan(&self, loaded: &Loaded) -> Result<Plan, ApplyError> {
         let config = &loaded.config;
         let (templates, integrations) = self.receivers(loaded)?;

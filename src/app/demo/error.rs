@@ -1,4 +1,4 @@
-//! The errors of `carillon demo`.
+//! The reasons why `carillon demo`, which runs a local three-node cluster, has to give up.
 
 use std::io;
 

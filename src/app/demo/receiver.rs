@@ -1,4 +1,4 @@
-//! The webhook receiver of the demonstration.
+//! A minimal webhook server to which the demo's nodes send their notifications, so that the demo can print them.
 
 use std::{fmt, io, net::Ipv4Addr};
 

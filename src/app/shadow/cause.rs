@@ -13,7 +13,8 @@ use crate::{
     web::api::Api,
 };
 
-/// Alertmanager's first notification of a firing to one integration, which Carillon has not matched yet.
+/// A notification with which Alertmanager first reported an alert as firing to one integration, and for which Carillon
+/// has no counterpart yet.
 pub struct TheirNotification<'a> {
     pub firing: &'a Firing,
     pub receiver: &'a str,
@@ -49,8 +50,8 @@ impl TheirNotification<'_> {
         self.suppression(api, now).or(has_longer_timers.then_some(Cause::LongerTimers))
     }
 
-    /// Returns the deliberate difference, if any, that explains why Carillon mutes the alert for `cause` while
-    /// Alertmanager lists it as active.
+    /// Returns the intended difference from Alertmanager that explains why only Carillon mutes the alert, or `None` if
+    /// there is none. `cause` says what mutes it, such as a silence or an inhibition.
     pub fn deliberate(&self, cause: Cause, routing: &Routing, api: &Api, now: Time) -> Option<Deliberate> {
         match cause {
             Cause::Inhibition => {
@@ -70,8 +71,8 @@ impl TheirNotification<'_> {
         is_their_source && inhibitor.rule(rule).is_some_and(|rule| routing.they_share(&rule))
     }
 
-    /// Returns the inhibition or silence that mutes the alert in Carillon, provided that Alertmanager lists it as
-    /// active.
+    /// Returns what mutes the alert in Carillon: an inhibition or a silence. Returns `None` if nothing does, or if
+    /// Alertmanager does not list the alert as active either.
     fn suppression(&self, api: &Api, now: Time) -> Option<Cause> {
         let Firing { labels, fingerprint, active_since, .. } = self.firing;
 

@@ -38,7 +38,8 @@ pub struct Peer {
 
 struct Failure {
     error: LogError,
-    /// The start time of the Alertmanager process whose ports failed. A newer process is tried again at once.
+    /// The start time of the Alertmanager process whose cluster port could not be read. After a restart of
+    /// Alertmanager, the port is tried again at once.
     started_at: Time,
     retry_at: Instant,
 }
@@ -48,7 +49,7 @@ pub struct ClusterPort {
     /// The host in `--shadow.of`. Behind `docker run -p`, the cluster port can be reached only at this host.
     host: String,
     clock: Clock,
-    /// The address that last answered, which is tried first.
+    /// The address of the Alertmanager cluster port that last answered, which is tried first.
     good: Option<String>,
     failure: Option<Failure>,
 }
@@ -132,7 +133,8 @@ impl ClusterPort {
     }
 }
 
-/// Returns the maximum size of the compressed stream, given the limit `bytes_max` for an uncompressed answer.
+/// Returns the size limit for the compressed state that Alertmanager's cluster port sends. `bytes_max` is the limit for
+/// an uncompressed response.
 fn stream_bytes_max(bytes_max: usize) -> usize {
     STREAM_BYTES_MAX.min(bytes_max / 3)
 }

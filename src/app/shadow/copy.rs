@@ -17,7 +17,8 @@ use crate::{
     web::api::Api,
 };
 
-/// The lifetime of a copied alert. It exceeds the longest time between two readings, so a copy never expires by itself.
+/// How far ahead `endsAt` is set on an alert copied from Alertmanager. It exceeds the longest time between two polls of
+/// Alertmanager, so a copy never expires by itself.
 const LIFETIME: TimeDelta = TimeDelta::minutes(6);
 /// How long after a restart of Alertmanager a sender may still post again an alert that the restart has lost.
 const REPOST_MAX: TimeDelta = TimeDelta::minutes(5);
@@ -54,8 +55,9 @@ fn post_again(api: &Api, alert: &Alert, ends_at: Time, now: Time) {
 }
 
 impl Copier {
-    /// Makes the node's alerts and silences equal to those in `state`. Fails if the node has kept some that
-    /// Alertmanager does not list, or could not store all that it lists.
+    /// Copies Alertmanager's alerts and silences from `state` into this node, and ends those that it no longer lists.
+    /// Fails if the two still differ: some did not fit, or were kept because Alertmanager may have lost them in a
+    /// restart.
     pub async fn copy(&mut self, state: &State, api: &Api, now: Time) -> Result<(), Trouble> {
         // A restarted Alertmanager has an alert only after its next post, and may get silences only from its peers.
         let is_young = now - state.started_at < GRACE_MAX;
@@ -72,8 +74,8 @@ impl Copier {
         if keeps_alerts || keeps_silences { Err(Trouble::StaleCopy) } else { Ok(()) }
     }
 
-    /// Resolves the copies of the alerts that `state` no longer lists. Returns whether some were kept, because
-    /// Alertmanager may only have lost them in a restart.
+    /// Resolves the copied alerts that Alertmanager's `state` no longer lists. Keeps those that it may only have lost
+    /// in a restart, and returns whether there are any. `is_young` says that Alertmanager has just started.
     fn end_vanished_alerts(&mut self, state: &State, api: &Api, is_young: bool, now: Time) -> bool {
         let listed = state.alerts.iter().map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at)));
         let before = std::mem::replace(&mut self.alerts, listed.collect());

@@ -62,7 +62,8 @@ pub enum LogError {
     TooLong,
 }
 
-/// Why the shadow cannot compare notifications at present. Reports show such a time as a gap.
+/// Why a shadow node cannot compare its notifications with Alertmanager's at present. Reports show such a period as a
+/// gap.
 #[derive(Debug, thiserror::Error)]
 pub enum Trouble {
     #[error("Alertmanager could not be read: {0}")]

@@ -1,4 +1,5 @@
-//! The shadow's state for one firing: when a notification to each receiver is due, and which program has sent one.
+//! Tracks one period in which an alert fires: when each receiver should be notified, and whether Alertmanager and
+//! Carillon have done so. A shadow node (`--shadow.of`) compares the two by this.
 //!
 //! "Theirs" means Alertmanager's, and "ours" means Carillon's.
 
@@ -14,8 +15,8 @@ use crate::{
     history::shadow::{Cause, Deliberate, Notices, SeenFiring, TIMER_MARGIN, Timing},
 };
 
-/// One firing of an alert that the shadow follows. It is written to the record as a [`SeenFiring`], but uses lists in
-/// place of that type's maps, which take several times the memory.
+/// One period in which an alert fires, with what Alertmanager and Carillon have notified about it. It is saved as a
+/// [`SeenFiring`], but uses lists in place of that type's maps, which take several times the memory.
 pub struct Firing {
     pub labels: Labels,
     pub fingerprint: Fingerprint,
@@ -32,11 +33,13 @@ pub struct Firing {
     pub watches: Vec<ReceiverWatch>,
 }
 
-/// The state of a firing at one receiver.
+/// For one firing alert and one receiver: when a notification is expected, and whether Alertmanager and Carillon have
+/// sent one.
 pub struct ReceiverWatch {
     pub receiver: Arc<str>,
     pub paths: Vec<Path>,
-    /// The shortest [`flush_time`] of the routes to this receiver. `slowest` is the longest.
+    /// The longest time that the alert may wait for a flush on its fastest route to this receiver. `slowest` is the
+    /// same for its slowest route.
     quickest: TimeDelta,
     slowest: TimeDelta,
     timing: Timing,
@@ -47,11 +50,12 @@ pub struct ReceiverWatch {
 pub struct Path {
     pub route: Arc<Route>,
     pub group: GroupId,
-    /// The time by which a flush must have had the alert, if it stays unmuted. `None` while the alert is muted.
+    /// The time by which the alert's group must have been flushed with the alert in it, if it stays unmuted. `None`
+    /// while the alert is muted.
     pub flushed_by: Option<Time>,
 }
 
-/// The state of a firing at one integration: whether and when each of the two programs has notified it.
+/// For one firing alert and one integration: whether and when Alertmanager and Carillon have each notified it.
 #[derive(Default)]
 pub struct IntegrationWatch {
     pub name: String,
@@ -59,17 +63,19 @@ pub struct IntegrationWatch {
     pub ours: Side,
     pub cause: Option<Cause>,
     pub deliberate: Option<Deliberate>,
-    /// When Alertmanager first notified the firing again after it had ended.
+    /// When Alertmanager first sent another "firing" notification for the alert although it had already ended.
     pub stale_repeat: Option<Time>,
 }
 
-/// What one of the two programs has sent to one integration about a firing.
+/// What either Alertmanager or Carillon has sent to one integration about one firing alert.
 #[derive(Clone, Copy, Default)]
 pub struct Side {
     pub notified_at: Option<Time>,
-    /// Whether the program may take this firing for the continuation of an earlier one that it has already notified.
+    /// Whether this side (Alertmanager or Carillon) may have missed that the alert ended and fired again. It then has
+    /// no reason to notify the alert a second time.
     pub continues: bool,
-    /// Whether the program may have notified the alert as firing, and is not known to have notified it as resolved.
+    /// Whether this side (Alertmanager or Carillon) may have notified the alert as firing, and is not known to have
+    /// notified it as resolved.
     pub may_be_firing: bool,
 }
 
@@ -78,7 +84,8 @@ impl Side {
         Side { notified_at: None, continues, may_be_firing: continues }
     }
 
-    /// Records a notification at the time `at`, and returns whether it is the program's first for this firing.
+    /// Records that this side (Alertmanager or Carillon) notified the alert at `at`. Returns whether that is its first
+    /// notification since the alert began to fire.
     pub fn notify(&mut self, at: Time) -> bool {
         let is_first = self.notified_at.is_none();
         self.notified_at.get_or_insert(at);
@@ -97,7 +104,8 @@ fn find_or_add<T>(list: &mut Vec<T>, is_it: impl Fn(&T) -> bool, new: impl FnOnc
 }
 
 impl Firing {
-    /// Begins to follow a firing that was first seen at `now`. `lag` is how far the shadow may be behind Alertmanager.
+    /// Starts to track an alert that was first seen firing in Alertmanager at `now`. `lag` is how far this node's copy
+    /// of the alerts may be behind Alertmanager.
     pub fn new(labels: &Labels, starts_at: Time, routing: &Routing, lag: TimeDelta, now: Time) -> Self {
         let mut firing = Firing {
             labels: labels.clone(),
@@ -117,8 +125,8 @@ impl Firing {
         firing
     }
 
-    /// Routes the alert by both configurations in `routing`. Each wait for a flush begins again, because a reload may
-    /// reset any group.
+    /// Finds the alert's receivers under both Alertmanager's and Carillon's configuration. The expected flush times are
+    /// counted anew, because a reload may reset any group.
     pub fn route(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             watch.paths.clear();
@@ -151,7 +159,8 @@ impl Firing {
         find_or_add(&mut self.watches, |watch| watch.receiver == *receiver, new)
     }
 
-    /// Expects a flush after only `group_wait` on the routes whose group `is_new`, and so has not had its first flush.
+    /// Moves the alert's expected flush to `group_wait` after its arrival, on each route where it joins a new group.
+    /// `is_new` says whether a group has yet to have its first flush.
     pub fn open_groups(&mut self, is_new: impl Fn(GroupId) -> bool) {
         for watch in &mut self.watches {
             for path in watch.paths.iter_mut().filter(|path| is_new(path.group)) {
@@ -161,8 +170,9 @@ impl Firing {
         }
     }
 
-    /// Marks the integrations at which a program may have missed the end of the alert's previous firing, `before`.
-    /// `is_held` says whether one of Carillon's groups still has that firing.
+    /// Notes for each integration whether Alertmanager or Carillon may have missed the end of the alert's previous
+    /// firing (`before`), and so may not notify it again. `is_held` says whether a group in Carillon still has that
+    /// firing.
     pub fn follow_on(&mut self, before: &Firing, is_held: bool) {
         for old in &before.watches {
             let is_short_pause = before.may_be_in_group(old.slowest, self.from);
@@ -177,7 +187,8 @@ impl Firing {
         }
     }
 
-    /// Assumes that Carillon may already have notified this firing. This is for a firing whose beginning was not seen.
+    /// Assumes that Carillon may already have notified this alert, so that a missing notification is not held against
+    /// it. This is for an alert that began to fire while Alertmanager was not being observed.
     pub fn assume_maybe_notified(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             for name in routing.our_integrations(&watch.receiver) {
@@ -220,8 +231,8 @@ impl Firing {
         }
     }
 
-    /// Returns the firing's line for the record, if it has changed since the last call and either program has notified
-    /// it.
+    /// Returns this firing's entry for the saved comparison with Alertmanager. Returns `None` if it has not changed
+    /// since the last call, or if neither Alertmanager nor Carillon has notified it.
     pub fn take_change(&mut self) -> Option<SeenFiring> {
         if !std::mem::take(&mut self.has_changed) {
             return None;

@@ -45,7 +45,8 @@ const DIRECTORY: &str = "shadow";
 /// memory in several forms, in addition to the alerts.
 const ANSWER_SHARE: usize = 4;
 const ANSWER_BYTES_MIN: usize = 4 << 20;
-/// The bytes of the alerts' memory budget per pair of a firing and a receiver that the shadow may follow.
+/// The memory limit for alerts is divided by this number to give how many pairs of a firing alert and a receiver a
+/// shadow node may track.
 const BUDGET_PER_WATCH: usize = 4 << 10;
 
 pub struct Shadow {
@@ -54,7 +55,8 @@ pub struct Shadow {
     lacks_login: bool,
 }
 
-/// Returns the shadow's record of firings, or `None` if this node is not a shadow.
+/// Returns the log in which a shadow node (`--shadow.of`) saves how its notifications compare with Alertmanager's.
+/// Returns `None` if this node is not a shadow.
 pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
     let options = &opened.env.options;
     Some(Arc::new(ShadowLog {
@@ -130,8 +132,9 @@ impl Shadow {
     }
 }
 
-/// Whether `error` may only mean that Alertmanager is down, given that the shadow at `path` has read `url` before. A
-/// proxy may answer anything for a server that is down, but hardly that the password is wrong.
+/// Whether the start may go on despite `error`, because the Alertmanager at `url` may only be down. The data in `path`
+/// must show that it has answered before. A proxy may answer anything for a server that is down, but hardly that the
+/// password is wrong.
 fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
     let is_denied = matches!(error.of_request(), Some(RequestError::Denied { .. }));
     !is_denied && DryRunDisk::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))

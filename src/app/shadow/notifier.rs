@@ -17,13 +17,15 @@ use crate::{
 
 const FAULT_CHARS_MAX: usize = 500;
 
-/// What the shadow's notifiers have recorded, for the reader task to pick up at its next reading.
+/// What a shadow node would have sent. Its notifiers write this in place of sending, and the task that polls
+/// Alertmanager picks it up.
 #[derive(Default)]
 pub struct Notes {
     pub tracker: Mutex<Tracker>,
     /// The messages in which a template failed, by receiver and integration.
     pub fallbacks: Mutex<BTreeMap<(Arc<str>, String), Fallback>>,
-    /// The number of notifications since the last reading, by type of integration.
+    /// The number of notifications that Carillon would have sent since Alertmanager was last polled, by type of
+    /// integration.
     pub sent: Mutex<BTreeMap<&'static str, u64>>,
 }
 

@@ -1,5 +1,5 @@
-//! The shadow's main task. At each *reading* it polls Alertmanager, copies its state, updates the followed firings, and
-//! writes the record.
+//! The main task of a shadow node. In each round, called a *reading*, it polls Alertmanager, copies its alerts and
+//! silences, notes what Alertmanager and Carillon have notified, and saves that comparison.
 
 use std::{sync::Arc, time::Duration};
 
@@ -28,12 +28,13 @@ use crate::{
 const PAUSE_MIN: Duration = Duration::from_secs(2);
 const PAUSE_AFTER_ERRORS: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// The pause between two readings, as a multiple of the time that Alertmanager took to answer.
+/// The pause between two polls of Alertmanager, as a multiple of the time that it took to answer.
 const PAUSE_FACTOR: u32 = 40;
-/// A reading counts as stalled if it is late by more than one whole pause plus this time.
+/// A poll of Alertmanager that is late by more than the usual pause plus this time shows that this process has stalled.
+/// That leaves a gap in the comparison.
 const STALL_MIN: Duration = Duration::from_secs(5);
-/// How often a reading is written although nothing has changed. If the shadow is killed, the gap in its record begins
-/// at the last written reading.
+/// How often a poll of Alertmanager is saved although nothing has changed. If this process is killed, the gap in the
+/// saved comparison begins at the last saved poll.
 const WRITE_INTERVAL: TimeDelta = TimeDelta::seconds(10);
 const FIRINGS_PER_WRITE: usize = 500;
 
@@ -47,10 +48,10 @@ pub struct Reader {
     routing: Option<Arc<Routing>>,
     counters: Option<Counters>,
     pause: Duration,
-    /// When the last attempt to read ended. `took` is how long Alertmanager needed for the last successful one.
+    /// When the last poll of Alertmanager ended, whether it succeeded or not.
     read_at: Option<Time>,
     took: Duration,
-    /// The last reading that was written to the record.
+    /// The last poll of Alertmanager that was written to the saved comparison.
     written: Option<Reading>,
     unwritten: Vec<Line>,
 }
@@ -99,8 +100,8 @@ impl Reader {
         }
     }
 
-    /// Records a gap if the reading at `now` is much too late. This uses the wall clock, because the monotonic clock
-    /// stands still while a machine is suspended.
+    /// Records a gap in the comparison if the poll of Alertmanager at `now` is much too late. This uses the wall clock,
+    /// because the monotonic clock stands still while a machine is suspended.
     fn note_stall(&mut self, now: Time) {
         let is_late = self.read_at.is_some_and(|last| now - last > delta(2 * self.pause + STALL_MIN));
         if is_late && !self.is_in_gap() {
@@ -148,8 +149,8 @@ impl Reader {
         if tracker.is_full { Err(Trouble::Storm) } else { copied }
     }
 
-    /// Returns the [`Routing`] for both current configurations. If either has changed, rebuilds it and reroutes the
-    /// firings.
+    /// Returns the routing trees of Alertmanager's and Carillon's current configurations. If either has changed,
+    /// rebuilds them and routes the tracked alerts again.
     fn routing(&mut self, state: &State, now: Time) -> Arc<Routing> {
         let ours = Arc::clone(&self.api.config.load().config);
         if let Some(known) = &self.routing
@@ -176,7 +177,8 @@ impl Reader {
         self.counters = counters;
     }
 
-    /// Publishes `trouble` in the status that the web UI shows, and counts it in the metrics if a limit caused it.
+    /// Shows in the web UI why notifications cannot be compared at present (`trouble`), or clears that message. Counts
+    /// it in the metrics if a limit caused it.
     fn show(&self, trouble: Option<&Trouble>) {
         if trouble.is_some_and(Trouble::is_limit) {
             self.api.metrics.limit_reached_total.with_label_values(&["shadow"]).inc();
@@ -187,8 +189,8 @@ impl Reader {
         status.is_out_of_date = matches!(trouble, Some(Trouble::Unreachable(_)));
     }
 
-    /// Writes the reading and all changes to the record. Writes nothing if nothing has changed and the last reading was
-    /// written less than [`WRITE_INTERVAL`] ago.
+    /// Appends this poll of Alertmanager and all new findings to the saved comparison. `trouble` says why nothing could
+    /// be compared, if so. Without any change, it writes only once every [`WRITE_INTERVAL`].
     fn record(&mut self, trouble: Option<&Trouble>, now: Time) {
         let begins_gap = trouble.is_some() && !self.is_in_gap();
         let reading = Reading {

@@ -1,5 +1,5 @@
-//! The rough comparison, for when Alertmanager's notification log cannot be read: it only counts the notifications of
-//! both programs over the same time.
+//! The fallback comparison for when Alertmanager's notification log cannot be read. It only counts how many
+//! notifications Alertmanager and Carillon send in the same period.
 
 use std::collections::BTreeMap;
 
@@ -45,11 +45,12 @@ fn series(line: &str) -> Option<(&str, u64)> {
     Some((kind, count as u64))
 }
 
-/// Returns the record's line for the time between the readings `before` and `now`, in which Carillon has sent `ours`.
-/// Without `before`, the line is empty and only marks the start of the counting.
+/// Returns how many notifications Alertmanager and Carillon have each sent between two polls. `before` and `now` are
+/// Alertmanager's counters, and `ours` has Carillon's numbers. Without `before`, the result is empty and only marks the
+/// start of the counting.
 ///
-/// Returns `None` if neither program has notified, or if the readings come from different processes, whose counters
-/// cannot be compared.
+/// Returns `None` if neither has notified, or if the counters come from different Alertmanager processes, and so cannot
+/// be compared.
 pub fn counts(before: Option<&Counters>, now: &Counters, ours: BTreeMap<&str, u64>, at: Time) -> Option<Counts> {
     let mut by_kind = BTreeMap::<String, Sent>::new();
     let Some(before) = before else { return Some(Counts { at, by_kind }) };

@@ -1,4 +1,4 @@
-//! The parts of both programs' configurations that decide which receiver is notified, and when.
+//! The parts of Alertmanager's and Carillon's configurations that decide which receiver is notified, and when.
 //!
 //! "Theirs" means Alertmanager's, and "ours" means Carillon's.
 
@@ -27,7 +27,7 @@ const KEYS: [&str; 4] = ["route", "inhibit_rules", "time_intervals", "mute_time_
 /// A set of integrations, each as the receiver's name and a name such as `webhook[0]`.
 type Integrations = BTreeSet<(String, String)>;
 
-/// A hash of route, receiver and group labels, which identifies the same group in both programs.
+/// A hash of route, receiver and group labels, which identifies the same group in Alertmanager and in Carillon.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupId(u64);
 

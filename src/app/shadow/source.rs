@@ -19,7 +19,7 @@ pub trait Source: Send {
     fn read(&mut self) -> BoxFuture<'_, Result<State, ShadowError>>;
 }
 
-/// Alertmanager's state as one reading found it.
+/// What one poll of an Alertmanager has found: its configuration, alerts, silences and notification log.
 #[derive(Clone)]
 pub struct State {
     /// When the Alertmanager process started. A change shows that it has restarted.
@@ -31,9 +31,9 @@ pub struct State {
     pub alerts: Vec<ListedAlert>,
     pub silences: Vec<ListedSilence>,
     pub log: Result<Log, LogError>,
-    /// The notification counters from Alertmanager's metrics. They are read only if `log` could not be.
+    /// The notification counters from Alertmanager's metrics. They are read only if its notification log could not be.
     pub counters: Option<Counters>,
-    /// The time that Alertmanager spent on its answers.
+    /// The total time that Alertmanager took to answer the requests of this poll.
     pub took: Duration,
 }
 

@@ -24,50 +24,52 @@ use crate::{
 
 /// The maximum time after its flush at which a slow notification is expected to appear in Alertmanager's log.
 const DELIVERY_MAX: TimeDelta = TimeDelta::minutes(1);
-/// The maximum lag at which the shadow is assumed to see every firing. With a longer lag, a firing that lasts for one
-/// of Prometheus's usual evaluation intervals may fit between two readings.
+/// How far the polls may lag behind Alertmanager while it is still assumed that they see every alert. With a longer
+/// lag, an alert that fires for one of Prometheus's usual evaluation intervals may fall between two polls.
 const CLOSE_LAG_MAX: TimeDelta = TimeDelta::seconds(20);
-/// The time allowed for copying a reading into the node. A flush that is due sooner may miss the reading's new alerts.
+/// The time allowed for copying the alerts of one poll of Alertmanager into this node. A flush that is due sooner may
+/// miss the new alerts.
 const COPY_TIME: TimeDelta = TimeDelta::seconds(1);
 
-/// The context in which one reading of Alertmanager is processed.
+/// What is needed to process one poll of Alertmanager: this node's state, both routing trees, and the poll's timing.
 pub struct Round<'a> {
     pub api: &'a Api,
     pub nflog: &'a Nflog,
     pub routing: &'a Routing,
     pub now: Time,
-    /// How far the shadow may be behind Alertmanager.
+    /// How far this node's copy of the alerts may be behind Alertmanager.
     pub lag: TimeDelta,
-    /// Whether this reading follows a gap in the readings or a brief stall, so that flushes may be overdue.
+    /// Whether the polling of Alertmanager was interrupted or briefly stalled before this poll, so that flushes may be
+    /// overdue.
     pub follows_gap: bool,
-    /// The maximum number of pairs of a firing and a receiver that the shadow follows.
+    /// The maximum number of pairs of a firing alert and a receiver whose notifications are compared at one time.
     pub watches_max: usize,
 }
 
 #[derive(Default)]
 pub struct Tracker {
-    /// The last firing of each alert.
+    /// For each alert, the latest period in which it fired, with what Alertmanager and Carillon have notified about it.
     firings: BTreeMap<AlertHash, Firing>,
-    /// Earlier firings that a new one has replaced in `firings`, and whose last change may not be written yet.
+    /// The earlier firings of alerts that have fired again. They are kept until their last change is saved.
     replaced: Vec<Firing>,
-    /// Alertmanager's notification log at the last reading.
+    /// Alertmanager's notification log as the last poll found it.
     log: Option<Log>,
-    /// The time of the first reading.
+    /// When Alertmanager was first polled.
     began_at: Option<Time>,
-    /// The hashes of the alerts that Alertmanager's notification log had as firing at the first reading.
+    /// The hashes of the alerts that Alertmanager had already notified as firing when it was first polled.
     notified_before: BTreeSet<u64>,
     reloaded_at: Option<Time>,
     watched: Option<Watched>,
-    /// Whether the last reading had firings that could not be followed because of [`Round::watches_max`].
+    /// Whether the last poll of Alertmanager found more firing alerts than may be tracked ([`Round::watches_max`]).
     pub is_full: bool,
 }
 
-/// An unbroken period in which one Alertmanager process with peers has been read so often that hardly a firing can have
-/// been missed.
+/// An unbroken period in which one clustered Alertmanager process was polled so often that hardly any firing alert can
+/// have been missed.
 #[derive(Clone, Copy)]
 struct Watched {
     since: Time,
-    /// The start time of that Alertmanager process.
+    /// The start time of the Alertmanager process that was polled throughout this period.
     started_at: Time,
 }
 
@@ -92,7 +94,7 @@ impl Round<'_> {
 }
 
 impl Tracker {
-    /// Routes all firings again, after either program's configuration has changed.
+    /// Routes all tracked alerts again, after Alertmanager's or Carillon's configuration has changed.
     pub fn reroute(&mut self, routing: &Routing, now: Time) {
         self.reloaded_at = Some(now);
         for firing in self.firings.values_mut() {
@@ -100,8 +102,8 @@ impl Tracker {
         }
     }
 
-    /// Updates the firings from the alerts in `state`, and begins to follow new ones. Call this before the alerts are
-    /// copied, since the node may notify them at once.
+    /// Updates the tracked alerts from those that Alertmanager lists in `state`, and begins to track new ones. Call
+    /// this before the alerts are copied into this node, which may notify them at once.
     pub fn note_listed(&mut self, state: &State, round: &Round<'_>) {
         if self.began_at.is_none() {
             self.begin(state, round);
@@ -131,8 +133,8 @@ impl Tracker {
         self.watched = is_close.then(|| unbroken.unwrap_or(Watched { since: round.now, started_at: state.started_at }));
     }
 
-    /// Handles the first reading: remembers what Alertmanager had already notified, and follows the alerts that are
-    /// stored from the shadow's previous run as old firings.
+    /// Handles the first poll of Alertmanager, and remembers what it had already notified. Alerts that this node has
+    /// stored from its previous run are tracked as having fired before the comparison began.
     fn begin(&mut self, state: &State, round: &Round<'_>) {
         self.began_at = Some(round.now);
         let entries = state.log.iter().flat_map(Log::values);
@@ -185,7 +187,8 @@ impl Tracker {
         }
     }
 
-    /// Returns the groups that may currently exist under Alertmanager's configuration, whenever their flushes happen.
+    /// Returns the groups that Alertmanager may have at `now`: those with an alert that fires, or that has ended but
+    /// may still await its last flush.
     fn occupied_groups(&self, now: Time) -> BTreeSet<GroupId> {
         let mut groups = BTreeSet::new();
         for firing in self.firings.values() {
@@ -196,16 +199,16 @@ impl Tracker {
         groups
     }
 
-    /// Whether the firing of `alert` began before the shadow's first reading. Such a firing may appear later, because a
-    /// restarted Alertmanager lists an old alert only after its next post.
+    /// Whether `alert` began to fire before this node first polled Alertmanager. Such an alert may show up only in a
+    /// later poll, because a restarted Alertmanager lists an old alert only after its next post.
     fn is_from_before(&mut self, hash: AlertHash, alert: &ListedAlert, now: Time) -> bool {
         let began_at = self.began_at.unwrap_or(now);
         let was_notified = self.notified_before.remove(&hash.0);
         began_at == now || (was_notified && alert.starts_at < began_at)
     }
 
-    /// Ends the firings that Alertmanager no longer lists and whose copies were resolved. A firing whose copy is kept,
-    /// as after a restart of Alertmanager, only becomes inactive.
+    /// Marks the tracked alerts that Alertmanager no longer lists as ended. If this node still keeps its copy of one,
+    /// as after a restart of Alertmanager, that alert is only marked as inactive.
     pub fn note_vanished(&mut self, round: &Round<'_>) {
         let Round { api, routing, now, .. } = *round;
 
@@ -222,8 +225,8 @@ impl Tracker {
         }
     }
 
-    /// Records a deliberate difference wherever Carillon has just notified an acknowledged alert. Alertmanager treats
-    /// the acknowledgement as an ordinary silence.
+    /// Marks it as an intended difference if only Carillon has just notified an alert that is under an `ACK!` silence.
+    /// Carillon lets a new firing through, while Alertmanager treats it as an ordinary silence.
     pub fn note_acknowledged(&mut self, round: &Round<'_>) {
         let is_muted = |firing: &Firing| firing.until.is_none() && firing.active_since.is_none();
 
@@ -239,8 +242,8 @@ impl Tracker {
         }
     }
 
-    /// Records the notifications that are new in Alertmanager's `log` since the last reading. Returns lines for the
-    /// record about the notified firings that the shadow does not follow.
+    /// Records the notifications that are new in Alertmanager's notification `log` since the last poll. Returns lines
+    /// for the saved comparison that count the notified alerts which this node has not seen or does not track.
     pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
         let before = self.log.take();
         let mut unseen = Vec::new();
@@ -269,8 +272,8 @@ impl Tracker {
         unseen
     }
 
-    /// Records the notification in Alertmanager's log `entry`, whose previous version is `last`. Returns the hashes of
-    /// the alerts whose notified firing the shadow does not follow.
+    /// Records Alertmanager's notification from its log `entry` in each tracked alert that it lists. `last` is the same
+    /// entry at the previous poll. Returns the hashes of the listed alerts whose current firing is not tracked.
     fn note_entry(
         &mut self,
         key: &LogKey,
@@ -376,15 +379,15 @@ impl Tracker {
         sent.alerts.iter().all(|alert| self.firings.get(&AlertHash::of(&alert.labels)).is_some_and(|it| it.is_old))
     }
 
-    /// Returns up to `count` of the firings that have changed and must be written to the record, and marks them as
-    /// written.
+    /// Returns up to `count` tracked alerts whose comparison with Alertmanager has changed and must be saved, and marks
+    /// them as saved.
     pub fn take_changes(&mut self, count: usize) -> Vec<SeenFiring> {
         let all = self.replaced.iter_mut().chain(self.firings.values_mut());
         all.filter_map(Firing::take_change).take(count).collect()
     }
 
-    /// Forgets the ended firings that are written, and that neither program can still notify or confuse with a new
-    /// firing.
+    /// Stops tracking the ended alerts whose comparison is saved. An alert stays while Alertmanager or Carillon may
+    /// still notify it, or may mistake its next firing for the old one.
     pub fn forget(&mut self, round: &Round<'_>) {
         let long_ago = round.now - DELIVERY_MAX;
         self.replaced.retain(|firing| firing.has_changed);
@@ -392,17 +395,18 @@ impl Tracker {
     }
 }
 
-/// Whether `entry`, which has `firing` as firing after its end, may be a delayed notification instead of a new firing.
+/// Whether Alertmanager's log `entry`, which lists an alert as firing after `firing` ended, may be a delayed
+/// notification instead of a sign that the alert fired again.
 ///
-/// A cluster member sends what it has flushed only after waiting for its turn, so it may say "firing" after the end.
-/// That explains an entry only if it came soon, and if the shadow cannot have missed another firing meanwhile.
+/// An Alertmanager sends a flush's content only after waiting for its peer position, so it may say "firing" after the
+/// end. That explains an entry only if it came soon, and if the polls (`watched`) cannot have missed another firing.
 fn may_be_stale(firing: &Firing, entry: &Logged, watched: Watched) -> bool {
     let is_soon = firing.until.is_some_and(|until| entry.at - until <= DELIVERY_MAX);
     is_soon && watched.since <= firing.listed_at
 }
 
-/// Whether the listed `alert` still belongs to `firing`. A `startsAt` after the last reading shows that the alert has
-/// ended and fired again in between.
+/// Whether `alert`, as Alertmanager now lists it, has fired without a break since `firing` began. A `startsAt` after
+/// the last poll shows that the alert has ended and fired again in between.
 fn goes_on(firing: &Firing, alert: &ListedAlert) -> bool {
     let has_new_start = alert.starts_at > firing.starts_at && alert.starts_at > firing.listed_at;
     firing.until.is_none() && !has_new_start
