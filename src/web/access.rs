@@ -22,8 +22,9 @@ const NAME_BYTES_MAX: usize = 320;
 const FORWARDING_HEADERS: [&str; 5] =
     ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
 
-/// Returns whether a post of alerts was forbidden in the last 10 minutes, in which case the web UI and `doctor` show a
-/// warning. Both arguments are Unix times in seconds, and a `last_refusal` of 0 means never.
+/// Whether this node refused a post of alerts with a 403 in the last 10 minutes. If so, the web UI and
+/// `carillonctl cluster doctor` show a warning. Both arguments are Unix times in seconds, and a `last_refusal` of 0
+/// means never.
 #[must_use]
 pub fn turns_alerts_away(last_refusal: i64, now: i64) -> bool {
     last_refusal > 0 && now - last_refusal < 10 * 60
@@ -39,18 +40,19 @@ pub enum Need {
     Operate,
 }
 
-/// What a client may do in general. A login gets its role from the web configuration file.
+/// Which kinds of requests a client may make, such as only reading or only posting alerts. A user of basic
+/// authentication gets the role from the web configuration file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     #[default]
     Full,
     ReadOnly,
     SendOnly,
-    /// A trusted proxy forwarded the request without naming a user. Such a request may only read. No login has this
-    /// role.
+    /// The role of a request that a trusted proxy forwarded without naming a user. Such a request may only read.
     Unnamed,
-    /// Replaces `Unnamed` if no `--web.may-silence` rule is configured. The client may be Prometheus or a configuration
-    /// reloader, so it may do everything except change silences, which need an author.
+    /// The role of a request that a trusted proxy forwarded without naming a user, if no `--web.may-silence` rule is
+    /// configured. The client may be Prometheus or a configuration reloader, so it may do everything except change
+    /// silences, which need an author.
     UnnamedSender,
 }
 

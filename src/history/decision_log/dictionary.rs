@@ -11,13 +11,14 @@ use xxhash_rust::xxh64::Xxh64;
 use super::model::Group;
 use crate::alert::{Fingerprint, Labels};
 
-/// The number of slots in the tables of label sets, groups and lists of names. Each is a power of two. The tables fit
-/// into the processor's cache, and are large enough that most label sets of ten thousand alerts are written only once.
+/// The number of slots in the cache of label sets that were already written. It must be a power of two, like the two
+/// sizes below. The caches fit into the processor's cache, yet most label sets of ten thousand alerts are written only
+/// once.
 const SETS: usize = 1 << 15;
 const GROUPS: usize = 1 << 12;
 const NAMES: usize = 1 << 9;
-/// The value of an empty slot. It is not 0, so that the system allocates the tables at the start, and not page by page
-/// while notifications are sent.
+/// The value of an unused slot in a table of hashes. It is not 0, so that the system allocates the table's memory at
+/// the start, and not page by page while notifications are sent.
 const EMPTY: u64 = u64::MAX;
 /// The number of recently written lists of label names that are recognized without hashing their texts.
 const RECENT: usize = 8;
@@ -27,7 +28,8 @@ pub struct Written {
     sets: Numbers,
     groups: Groups,
     names: Numbers,
-    /// The most recent label sets with distinct lists of names, each with the hash of its names, oldest first.
+    /// A small cache that saves hashing label names again. Each entry has a recently written label set and the hash of
+    /// its names, oldest first. No two entries have the same names.
     recent: Vec<(Labels, u64)>,
 }
 
@@ -51,8 +53,8 @@ impl Numbers {
     }
 }
 
-/// A table of the groups that were written. The dispatcher passes the same `Arc`s each time, so comparing pointers is
-/// enough to recognize a group.
+/// A cache of the aggregation groups that were already written to the current file or answer. The dispatcher passes the
+/// same `Arc`s each time, so comparing pointers is enough to recognize a group.
 #[derive(Debug)]
 struct Groups {
     slots: Vec<Option<WrittenGroup>>,
@@ -108,8 +110,8 @@ impl Written {
         self.clear_names();
     }
 
-    /// Drops the groups that nothing else refers to. After an alert storm, they would keep the allocator from releasing
-    /// the memory around them.
+    /// Drops the cached aggregation groups that nothing else refers to any more. After an alert storm, they would keep
+    /// the allocator from releasing the memory around them.
     pub fn forget_ended_groups(&mut self) {
         for slot in &mut self.groups.slots {
             slot.take_if(|known| Arc::strong_count(&known.group) == 1);

@@ -76,7 +76,7 @@ impl Files {
         Files { bounds, list: list.into(), bytes }
     }
 
-    /// Whether the last file is too old, or will be full once `bytes` more are written to it.
+    /// Whether it is time for a new log file: the newest one is too old, or will be full once `bytes` more are written.
     #[must_use]
     pub fn is_full_with(&self, bytes: u64, now: Time) -> bool {
         self.list.back().is_some_and(|last| {
@@ -84,8 +84,9 @@ impl Files {
         })
     }
 
-    /// Returns the file to write to: a new one if `begins` gives its start time, and otherwise the last one. An empty
-    /// last file is always reused, since each attempt on a failing disk would otherwise add a file.
+    /// Returns the file to append to. If `begins` is set, this is a new file with that start time, and otherwise the
+    /// newest file. An empty newest file is always reused, since each attempt on a failing disk would otherwise add a
+    /// file.
     pub fn last_or_new(&mut self, begins: Option<Time>, now: Time) -> File {
         if let Some(last) = self.list.back().filter(|last| begins.is_none() || last.bytes == 0) {
             return last.clone();
@@ -97,7 +98,7 @@ impl Files {
         file
     }
 
-    /// Adds `bytes` to the size of the last file.
+    /// Notes that `bytes` bytes were appended to the newest file of the log.
     pub fn grown(&mut self, bytes: u64) {
         if let Some(last) = self.list.back_mut() {
             last.bytes += bytes;

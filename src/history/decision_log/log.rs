@@ -20,23 +20,26 @@ pub struct Log {
     metrics: Arc<Metrics>,
     bytes_max: u64,
     files: Files,
-    /// A summary of each finished file that was read, by file name. A search for older decisions uses the summary
-    /// instead of reading the file again.
+    /// Summaries of older files that a search has read, by file name. A summary saves reading its file again, but only
+    /// in a search for decisions older than the whole file. The newest file has no summary, nor has a file with more
+    /// than [`SUMMARY_REPEATS_MAX`] repetition counts for decisions in older files.
     summaries: HashMap<String, Summary>,
     /// Whether the last write failed.
     failing: bool,
-    /// Whether a damaged file has been logged. The warning is logged only once.
+    /// Whether the warning about a damaged file has been printed. It is printed only once.
     has_logged_damage: bool,
 }
 
 struct Summary {
     /// The lowest decision id in the file.
     first: u64,
-    /// The file's repetition counts for decisions that are in older files.
+    /// The entries in this file that say how often a decision from an older file was repeated. A search that skips this
+    /// file still needs them.
     repeats: Vec<Repeat>,
 }
 
-/// The maximum number of repetition counts in a [`Summary`]. A file with more has no summary, and is read each time.
+/// The maximum number of repetition counts that are cached in the [`Summary`] of a file. A file with more gets no
+/// summary, so searches read it from the disk each time.
 const SUMMARY_REPEATS_MAX: usize = 4096;
 
 impl Log {

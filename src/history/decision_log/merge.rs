@@ -15,9 +15,11 @@ use crate::base::clock::Time;
 /// The position at which a page of decisions ended, and from which the next page continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// An id for each node. The next page has only those decisions of the node that have a smaller id.
+    /// Where the next page continues in each node's log, by node name. It has only the node's decisions with an id
+    /// below this one.
     below: BTreeMap<Arc<str>, u64>,
-    /// The latest time of a decision on the next page, for the nodes that are not in `below`.
+    /// The time at which the previous page ended. A node without an id in this cursor, such as one that did not answer
+    /// before, continues with its decisions at or before this time.
     until: Time,
 }
 
@@ -35,13 +37,14 @@ struct CursorMessage {
 pub struct NoCursor;
 
 impl Cursor {
-    /// Returns a cursor at which each node continues below its id in `below`. Other nodes return no more decisions.
+    /// Returns a cursor from a map of node names to decision ids. The next page has each node's decisions with a
+    /// smaller id, and none from nodes that are not in the map.
     pub(super) fn below(below: BTreeMap<Arc<str>, u64>) -> Self {
         Cursor { below, until: Time::UNIX_EPOCH }
     }
 
-    /// Returns where `node` continues: below a decision id if the cursor has one for the node, and otherwise at or
-    /// before a time. Exactly one of the two values is set.
+    /// Returns the bound for the next page of `node`: either the id that its decisions must be below, or, if the cursor
+    /// has no id for the node, the latest time that they may have. Exactly one of the two is `Some`.
     #[must_use]
     pub fn of(&self, node: &str) -> (Option<u64>, Option<Time>) {
         match self.below.get(node) {
@@ -114,7 +117,8 @@ struct Head {
     next: Option<Decision>,
     rest: std::vec::IntoIter<Decision>,
     more: bool,
-    /// The node's position for the next page. Its decisions with this id or higher were returned or do not match.
+    /// The decision id below which this node's next page continues. Decisions with this id or higher were already
+    /// returned, or do not match the query.
     below: u64,
 }
 

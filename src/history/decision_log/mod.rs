@@ -78,18 +78,21 @@ use crate::{
 const WRITE_DELAY: Duration = Duration::from_secs(1);
 /// The size of the queue in bytes above which the writer does not wait for [`WRITE_DELAY`].
 const BATCH_BYTES: usize = 256 << 10;
-/// The size of the queue in bytes above which a burst is expected, so that [`SPARE_MAX`] bytes are reserved at once.
+/// Once this many bytes of decisions wait to be written, a burst is assumed, and their buffer grows to [`SPARE_MAX`]
+/// bytes in one step.
 const BURST_BYTES: usize = 16 << 10;
 /// The size in bytes of the buffer that is reserved for a burst of decisions, and kept for reuse.
 const SPARE_MAX: usize = 1 << 20;
 /// The maximum size of the queue in bytes. Further decisions are dropped.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// The size in bytes above which a block of a file is closed and the next one begun. Damage loses whole blocks.
+/// The size in bytes above which a new block is begun. A block is the checksummed unit of a log file, so damage loses
+/// whole blocks.
 const BLOCK_BYTES: usize = 128 << 10;
-/// The time between two clean-ups, which remove old files and ended runs.
+/// The time between two clean-ups, which remove old log files and the counters of decisions that no longer repeat.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
-/// The number of runs above which clean-ups happen every [`BUSY_CLEAN_UP_INTERVAL`]. The ended runs of an alert storm
-/// would otherwise keep the allocator from releasing the memory around them.
+/// The number of runs (series of equal decisions) above which finished ones are removed more often, every
+/// [`BUSY_CLEAN_UP_INTERVAL`]. After an alert storm, they would otherwise keep the allocator from releasing the memory
+/// around them.
 const MANY_RUNS: usize = 1024;
 const BUSY_CLEAN_UP_INTERVAL: Duration = Duration::from_secs(15);
 /// The maximum number of concurrent searches. Each search holds a whole file in memory.
@@ -145,14 +148,17 @@ struct Wake {
 #[derive(Debug, Default)]
 struct Queue {
     blocks: Vec<u8>,
-    /// An empty buffer that replaces `blocks` when the writer takes them.
+    /// An empty, already allocated buffer. It takes the next decisions when the writer task takes the filled buffer
+    /// away.
     spare: Vec<u8>,
-    /// The offset in `blocks` of the unfinished block, or `None` if all blocks are closed.
+    /// The offset in the queue's buffer of the block that decisions are still being appended to. `None` if all blocks
+    /// are complete.
     open: Option<usize>,
     dictionary: Dictionary,
-    /// Whether `blocks` must be written to a new file.
+    /// Whether the queued decisions must start a new log file, rather than be appended to the current one.
     begins_file: bool,
-    /// The time of the first decision in `blocks`. In a new log, it is the time at which the log was opened.
+    /// The time of the oldest queued decision, which becomes the start time of a new file. For the first file of a new
+    /// log, it is the time at which the log was opened.
     began: Option<Time>,
     /// The id of the newest decision.
     id: u64,
@@ -161,8 +167,8 @@ struct Queue {
 }
 
 impl Queue {
-    /// Returns the buffer that ends with the open block, and the dictionary for writing to it. Begins a new block if
-    /// none is open or the open one is full.
+    /// Returns the buffer to which the next decision is appended, and the dictionary that encodes it. First begins a
+    /// new block, the checksummed unit of a file, if the current one is full or there is none.
     fn block(&mut self, node: &str) -> (&mut Vec<u8>, &mut Dictionary) {
         if self.open.is_some_and(|head| self.blocks.len() - head > BLOCK_BYTES) {
             self.close_block();
@@ -267,8 +273,8 @@ impl Decisions {
         self.0.as_deref().map(|inner| &*inner.node)
     }
 
-    /// Ends `run` and records the decision that `make` returns, even if it equals the previous one. `make` is not
-    /// called if the log is off.
+    /// Logs the decision that `make` returns, even if it equals the previous one. This ends `run`, which counts the
+    /// previous decision's repetitions. `make` is not called if the log is off.
     pub fn record(&self, run: &mut Run, make: impl FnOnce() -> Box<Decision>) {
         if let Some(inner) = &self.0 {
             run.end();
@@ -276,8 +282,8 @@ impl Decisions {
         }
     }
 
-    /// Records the decision that `make` returns. If `signature` equals that of the previous decision in `run`, only
-    /// counts a repetition, and does not call `make`.
+    /// Logs the decision that `make` returns, unless it repeats the previous one, which `run` tracks. A repetition has
+    /// the same `signature`, a hash of the decision's inputs. It is only counted, and `make` is not called.
     #[inline]
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
         let Some(inner) = &self.0 else { return };
@@ -475,8 +481,8 @@ impl Inner {
         self.reuse(blocks);
     }
 
-    /// Queues the repetition counts that are due to be written, and removes ended runs, old index entries and old
-    /// files.
+    /// Does the periodic housekeeping. Queues the counts of repeated decisions for writing, and removes the counters of
+    /// decisions that no longer repeat, outdated entries of the in-memory indexes, and old files.
     fn clean_up(&self, now: Time) {
         let repeats = {
             let mut runs = self.runs.lock();
@@ -495,7 +501,8 @@ impl Inner {
         self.log.lock().expire(now);
     }
 
-    /// Keeps the buffer `blocks` for the next decisions if it held many, and frees it otherwise.
+    /// Keeps the already written buffer `blocks` for reuse if it held many decisions, since more are likely to follow.
+    /// Otherwise frees it.
     fn reuse(&self, mut blocks: Vec<u8>) {
         if blocks.len() > BATCH_BYTES / 8 {
             blocks.clear();
@@ -504,7 +511,8 @@ impl Inner {
         }
     }
 
-    /// Takes the queued blocks for writing. If they begin a new file, also returns the time at which that file begins.
+    /// Takes the encoded decisions out of the queue, for writing to the disk. If they must go into a new file, also
+    /// returns that file's start time.
     fn take(&self, log: &Log, now: Time) -> (Vec<u8>, Option<Time>) {
         let mut queue = self.queue.lock();
         queue.close_block();

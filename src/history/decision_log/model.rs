@@ -1,6 +1,7 @@
-//! The types that describe a decision in the log. They are plain values, and `wire` encodes them.
+//! The types that describe a decision: what the dispatcher did at a flush or in an attempt to notify, and why. They are
+//! plain values, and the module `wire` encodes them.
 //!
-//! The API uses the texts of the enums as values.
+//! The enums' `as_str` texts appear in the HTTP API.
 
 use std::{fmt, str::FromStr, sync::Arc, time::Duration};
 
@@ -9,7 +10,8 @@ use crate::{
     base::clock::Time,
 };
 
-/// The maximum number of alerts that a decision lists. [`Totals`] also counts the unlisted alerts.
+/// The maximum number of alerts that one logged decision lists individually. Further alerts of the group are only
+/// counted, in [`Totals`].
 pub const ALERTS_MAX: usize = 256;
 
 /// The record of one attempt to send a notification, or of one flush of a group after which nothing was sent.
@@ -32,8 +34,9 @@ pub struct Decision {
     pub group: Arc<Group>,
     /// The time at which the flush began.
     pub tick: Option<Time>,
-    /// When the group is considered again. This is the time of the repeat if nothing is due, the deadline for checking
-    /// on a peer if the notification was left to that peer, or the time of the retry after a failure.
+    /// The end of the wait that follows this decision. If nothing was due, it is the time of the next repeat
+    /// notification. If a peer is to send, it is when this node checks on that peer. After a failure, it is the time of
+    /// the retry.
     pub until: Option<Time>,
     /// The alerts of the group, at most [`ALERTS_MAX`] of them.
     pub alerts: Vec<Alert>,
@@ -42,9 +45,10 @@ pub struct Decision {
     pub totals: Totals,
     /// The id of the silence whose end made the notification due.
     pub silence_ended: Option<Arc<str>>,
-    /// The claim of the peer to which this node left the notification.
+    /// The peer to which this node left the notification, and how far that peer had got with sending it.
     pub claim: Option<Claim>,
-    /// The names of the live nodes in the order of their positions. Empty unless this node waited for an earlier one.
+    /// The names of the live nodes, ordered by peer position. Empty unless this node waited for a node with a lower
+    /// position to send first.
     pub order: Vec<Arc<str>>,
     pub attempt: Option<Attempt>,
     /// The entry of the notification log that resulted from the decision.
@@ -96,7 +100,7 @@ impl Decision {
         2 * size_of::<Decision>() + group + alerts + error
     }
 
-    /// Returns the number of alerts that `totals` counts but `alerts` does not list.
+    /// Returns how many alerts of the group are only counted in this decision, and not listed individually.
     #[must_use]
     pub fn omitted(&self) -> usize {
         (self.totals.all() as usize).saturating_sub(self.alerts.len())
@@ -114,7 +118,8 @@ pub enum Outcome {
     Failed,
     /// Every alert of the group is muted.
     Muted,
-    /// The notification was postponed, usually because another node is sending it or has an earlier position.
+    /// The notification was postponed, usually because another node is sending it, or has a lower peer position and so
+    /// sends first.
     Deferred,
     /// No notification is due.
     NotDue,
@@ -147,7 +152,8 @@ impl Outcome {
         }
     }
 
-    /// Returns the outcome's name in today's terms. [`Outcome::as_str`] returns the first release's name for it.
+    /// Returns the outcome's name in plain words, such as `notified`. [`Outcome::as_str`] returns the name that the
+    /// first release used, such as `told`, which API clients and peers still expect.
     #[must_use]
     pub fn plain(self) -> &'static str {
         match self {
@@ -187,7 +193,8 @@ pub enum Why {
     Muted,
     /// The receiver was already notified of the same alerts, and `repeat_interval` has not passed.
     NothingNew,
-    /// A notification was due when the flush began, but the alerts were resolved, muted or notified meanwhile.
+    /// A notification was due when the flush began, but before it was sent its alerts were resolved, muted or already
+    /// notified.
     NoLongerDue,
     /// Live nodes with an earlier position in the cluster get to send first.
     EarlierPosition,
@@ -198,10 +205,12 @@ pub enum Why {
     /// This node is in its backoff after a failure, or waits for the rate limit of a chat service.
     BackOff,
     ProgramEnds,
-    /// An alert has expired, but peers that may have a newer post of it cannot be reached. If [`Decision::until`] is
-    /// `None`, the cause is instead that this node started without data and has not found its peers yet.
+    /// The "resolved" notification of an expired alert is held back, because unreachable peers may still receive the
+    /// alert as firing. If [`Decision::until`] is `None`, this node waits for another reason: it started without data
+    /// and has not found its peers yet.
     PeersUnreachable,
-    /// The listed alerts ended before the integration accepted a notification of their firing. They are not retried.
+    /// The decision's alerts ended before their "firing" notification could be delivered to the integration. The
+    /// notification is not retried.
     NeverDelivered,
 }
 
@@ -246,7 +255,8 @@ impl Why {
         }
     }
 
-    /// Returns the reason's text in today's terms. [`Why::as_str`] returns the first release's text for it.
+    /// Returns the reason in plain words, such as `no longer due`. [`Why::as_str`] returns the text that the first
+    /// release used, such as `no longer owed`, which the API keeps.
     #[must_use]
     pub fn plain(self) -> &'static str {
         match self {
@@ -272,11 +282,12 @@ pub struct Group {
     /// The group key, as in the notification log and in payloads.
     pub key: Arc<str>,
     pub labels: Labels,
-    /// The route's unique name.
+    /// The unique name of the route that the aggregation group belongs to.
     pub route: Arc<str>,
 }
 
-/// The numbers of a group's alerts, including the unlisted ones. A muted alert counts as neither firing nor resolved.
+/// How many alerts of a group were firing, resolved and muted at a decision. It counts all alerts, even if the decision
+/// lists only some. A muted alert counts as neither firing nor resolved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub firing: u32,
@@ -299,11 +310,12 @@ pub struct Alert {
     pub labels: Option<Labels>,
     /// Whether the alert was firing or resolved. For an alert in a notification, this is the status that was sent.
     pub status: Status,
-    /// The start of the alert's firing, in whole seconds. `None` in older records, which did not have this field.
+    /// When the alert began to fire, in whole seconds. `None` in decisions from older releases, which did not log it.
     pub starts_at: Option<Time>,
     /// The end of the alert's firing, or `None` if it was still firing.
     pub ends_at: Option<Time>,
-    /// Whether the alert was in the notification, in the failed attempt, or in the update of the notification log.
+    /// Whether the alert was part of what the decision sent or tried to send. If only the notification log was updated,
+    /// whether the alert was part of that update.
     pub notified: bool,
     /// Why the alert was muted, or `None` if it was not. Alerts that are muted for the same reason share the `Arc`.
     pub muted: Option<Arc<Muted>>,
@@ -325,15 +337,16 @@ impl Status {
     }
 }
 
-/// Why an alert is muted. Only the first stage that mutes it is given.
+/// Why an alert is muted: by silences, an inhibition or time intervals. If several apply, only the one that was checked
+/// first is given.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Muted {
-    /// Silences mute the alert. The variant has their ids.
+    /// The silences with these ids mute the alert.
     Silences(Vec<Arc<str>>),
     Inhibited {
         source: Fingerprint,
         labels: Option<Labels>,
-        /// The rule's index in `inhibit_rules`, from 0.
+        /// The index in `inhibit_rules`, from 0, of the rule that inhibits the alert.
         rule: u32,
     },
     MuteIntervals(Vec<Arc<str>>),
@@ -347,7 +360,7 @@ pub struct Claim {
     pub phase: Phase,
 }
 
-/// How far the peer that holds a [`Claim`] has got with the notification.
+/// How far a peer has got with a notification that it has announced it will send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Asking,
@@ -357,7 +370,8 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// All phases. A phase's index in this list is stored on disk and sent to peers, so add new ones at the end.
+    /// All phases that a peer goes through to send a notification. A phase's index in this list is stored on disk and
+    /// sent to peers, so add new ones at the end.
     pub const ALL: [Phase; 4] = [Phase::Asking, Phase::Sending, Phase::Failing, Phase::Notified];
 
     #[must_use]
@@ -378,16 +392,19 @@ pub struct Attempt {
     pub number: u32,
     pub requested_at: Time,
     pub took: Duration,
-    /// The error message, without secrets. For a successful attempt, it says how the message was degraded, if it was.
+    /// The error message of a failed attempt, without secrets. After a success, it says what was wrong with the message
+    /// that was sent, such as a failed template, or is `None`.
     pub error: Option<String>,
-    /// For a failure, the value of the metrics' label `reason`. For a success, [`Attempt::SHORTENED`] or `None`.
+    /// The category of a failure, as in the label `reason` of the metrics for failed notifications. After a success, it
+    /// is [`Attempt::SHORTENED`] if the text was truncated, or `None`.
     pub kind: Option<Arc<str>>,
-    /// Whether the next attempt is left to the node with the next position.
+    /// Whether this node, after this failed attempt, leaves the retry to the node with the next peer position.
     pub handed_over: bool,
 }
 
 impl Attempt {
-    /// The `kind` of a successful attempt whose text was truncated, if it is not known which alerts were left out.
+    /// The value of [`Attempt::kind`] for a message that was sent with truncated text, when it is not known which
+    /// alerts the truncation removed.
     pub const SHORTENED: &str = "shortened";
 
     #[must_use]
@@ -399,7 +416,7 @@ impl Attempt {
 /// A summary of the notification log's entry after a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// The number of notifications that the entry has counted.
+    /// How many notifications have been sent for this group and integration, according to the notification log.
     pub notifications: u64,
     pub at: Time,
 }

@@ -26,7 +26,8 @@ struct QueryMessage {
     matchers: Vec<MatcherMessage>,
     #[prost(fixed64, optional, tag = "2")]
     fingerprint: Option<u64>,
-    /// The alert's label names and values, alternating. Empty if the labels are not known.
+    /// The labels of the alert that the query asks about by fingerprint, as alternating names and values. Empty if they
+    /// are not known.
     #[prost(string, repeated, tag = "3")]
     labels: Vec<String>,
     #[prost(string, optional, tag = "4")]
@@ -68,12 +69,14 @@ struct AnswerMessage {
     oldest: Option<i64>,
     #[prost(sint64, optional, tag = "4")]
     newest: Option<i64>,
-    /// The encoded blocks of decisions, in order. There are several blocks if the node's name has changed.
+    /// The decisions that were found, encoded in blocks. Each block is for one node name, so there are several if the
+    /// answering node was renamed.
     #[prost(bytes = "vec", repeated, tag = "5")]
     blocks: Vec<Vec<u8>>,
 }
 
-/// Encodes `query` for the node named `to`, with that node's position from the query's cursor.
+/// Encodes `query` as a request to the peer named `to`. If the query continues from an earlier page, the request says
+/// where that peer is to continue.
 pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
     let (below, until) = query.cursor.as_ref().map_or((None, None), |cursor| cursor.of(to));
     let until = [until, query.until].into_iter().flatten().min();

@@ -17,21 +17,23 @@ use crate::{
 pub const LIMIT_DEFAULT: usize = 50;
 /// The maximum number of decisions on a page that a user or a script requests.
 pub const LIMIT_MAX: usize = 500;
-/// The maximum number of decisions on a page that [`super::Reader::all`] reads. The page is also limited in bytes.
+/// The maximum number of decisions on a page when [`super::Reader::all`] reads a whole period in bulk. Such a page is
+/// also limited in bytes.
 pub const LIMIT_BULK: usize = 50_000;
 
 /// A filter that selects decisions. The default selects all of them, newest first.
 #[derive(Clone, Debug, Default)]
 pub struct Query {
-    /// Matchers that at least one alert of the decision must satisfy together. If the decision does not list all its
-    /// alerts, it is enough that the group's labels contradict no matcher.
+    /// Selects decisions in which at least one alert satisfies all of these matchers. The log lists only some alerts of
+    /// a large group. Such a decision is also selected if the group's labels contradict no matcher.
     pub matchers: Vec<Matcher>,
-    /// Lower-case search words, each of which must occur in a label name or value of the alert that satisfies
-    /// `matchers`. Peers of the first release ignore the words, so check their results with [`Query::matches`].
+    /// Lower-case search words. A decision is selected only if one alert has them all in its label names or values, and
+    /// also satisfies `matchers`. Peers that run the first release ignore the words, so check their results with
+    /// [`Query::matches`].
     pub words: Vec<String>,
     pub fingerprint: Option<Fingerprint>,
-    /// The labels of the alert with `fingerprint`. If a decision does not list all its alerts, these labels show
-    /// whether the alert belongs to the decision's group.
+    /// The labels of the alert that the query selects by fingerprint. The log lists only some alerts of a large group,
+    /// so these labels are used to tell whether the alert belongs to such a group.
     pub labels: Option<Labels>,
     pub receiver: Option<Pattern>,
     /// The outcomes to select. An empty list selects all outcomes.
@@ -118,7 +120,8 @@ impl Query {
             && self.words.iter().all(|word| set.texts().any(|text| has(text, word)))
     }
 
-    /// Whether a group with the labels `group` may have a matching alert among those that its decision does not list.
+    /// Whether an aggregation group with the labels `group` could contain an alert that matches the query. It is used
+    /// for large groups, of which the log lists only some alerts.
     fn may_be_in(&self, group: &Labels) -> bool {
         let fits = |matcher: &Matcher| group.get(matcher.name()).is_none_or(|value| matcher.matches_value(value));
         let is_there = match (&self.fingerprint, &self.labels) {
@@ -148,13 +151,14 @@ pub struct Search {
     pub below: u64,
     repeats: HashMap<u64, Repeat>,
     file: Records,
-    /// The decisions of the current block that have not been checked yet. `node` is the node that wrote the block.
+    /// The decisions of the current block of the file that have not been checked against the query yet.
     messages: Vec<DecisionMessage>,
     node: Arc<str>,
 }
 
 impl Search {
-    /// Starts a search. `open` has the repetition counts that are in memory, and may not be in the files yet.
+    /// Starts a search for decisions that match `query` and have an id less than `below`. `open` has the in-memory
+    /// counts of repeated decisions, which may not be in the files yet.
     pub fn new(query: Query, below: u64, open: Vec<Repeat>) -> Self {
         let repeats = open.into_iter().filter(|repeat| repeat.id < below).map(|repeat| (repeat.id, repeat)).collect();
         Search { query, below, repeats, ..Search::default() }

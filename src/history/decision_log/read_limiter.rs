@@ -5,10 +5,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The bounds on the size of a merged history in bytes. Within them, it may take 3/8 of the alerts' memory budget.
+/// The lowest value of the memory limit for a history that is merged from all nodes' decision logs. The limit is 3/8 of
+/// the memory allowed for alerts, but at least this and at most [`HISTORY_BYTES_MAX`].
 const HISTORY_BYTES_MIN: usize = 8 << 20;
 pub const HISTORY_BYTES_MAX: usize = 128 << 20;
-/// The maximum number of concurrent API responses that are being built, or that are large and still being sent.
+/// The maximum number of API responses with history data that are in memory at once. A response counts while it is
+/// being built, and a large one also while it is being sent.
 const DOWNLOADS_MAX: usize = 2;
 const LARGE_BYTES: usize = 256 << 10;
 
@@ -34,8 +36,8 @@ pub struct DownloadPermit {
 }
 
 impl ReadLimiter {
-    /// Returns a limiter that calls `budget` for the alerts' memory budget in bytes. The budget changes when a
-    /// container's memory limit does.
+    /// Returns a limiter that sizes histories according to the memory allowed for alerts. `budget` returns that amount
+    /// in bytes. It is a callback, because the amount changes with a container's memory limit.
     pub fn within(budget: impl Fn() -> usize + Send + Sync + 'static) -> Self {
         ReadLimiter {
             budget: Arc::new(budget),

@@ -29,7 +29,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// only as additional information.
 const ACTIVITY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The maximum size in bytes of a page that [`Reader::all`] reads from this node's own log, without a network message.
+/// The maximum size in bytes of the decisions that [`Reader::all`] reads from this node's own log in one step.
 const OWN_PAGE_BYTES: usize = 512 << 10;
 
 /// A callback that sends each known peer its request, and returns the answers that arrive within the given time.
@@ -43,9 +43,9 @@ pub type Questions = Arc<dyn Fn(&str) -> Bytes + Send + Sync>;
 /// What a request to a peer asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// A page of decisions.
+    /// The request asks for a page of the peer's logged decisions.
     Decisions,
-    /// When silences last muted alerts.
+    /// The request asks when certain silences last muted alerts on the peer.
     SilenceActivity,
 }
 
@@ -77,7 +77,7 @@ pub struct Page {
 pub struct NodeAnswer {
     pub node: Arc<str>,
     pub state: Answered,
-    /// The start of the period that the node's log covers. `newest` is the time of its newest decision.
+    /// The start of the period that the node's decision log covers, or `None` if that is not known.
     pub oldest: Option<Time>,
     pub newest: Option<Time>,
 }
@@ -154,12 +154,12 @@ impl Reader {
         page(query, answers)
     }
 
-    /// Passes the decisions that a merged history needs to `each`, in no particular order. Returns how each node
-    /// answered.
+    /// Reads the decisions of all nodes for a merged history, and calls `each` with every one, in no particular order.
+    /// `each` returns a cut-off time, and older decisions may be skipped from then on. Returns how each node answered.
     ///
-    /// These are all matching decisions of this node, and the peers' attempts to send. The peers' other decisions are
-    /// read too if a peer did not answer, or if the logs cover different parts of the period. `query` must not filter
-    /// by outcome. `each` returns a time, and decisions before that time may be skipped from then on.
+    /// It reads all of this node's decisions that match `query`, but from peers only the attempts to send. The peers'
+    /// other decisions are read too if a peer did not answer, or if the logs cover different parts of the period.
+    /// `query` must not filter by outcome.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision) -> Time) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
 
@@ -267,7 +267,8 @@ impl Reader {
         }
     }
 
-    /// Returns the encoded answer to a peer's `question`, or `None` if the question cannot be decoded.
+    /// Answers a peer's encoded request, `question`, from this node's decision log. `subject` says what kind of request
+    /// it is. Returns the encoded answer, or `None` if the request cannot be decoded.
     pub async fn answer(&self, subject: Subject, question: Bytes) -> Option<Bytes> {
         match subject {
             Subject::Decisions => {

@@ -11,7 +11,8 @@ use crate::{
 
 pub const RECENT: TimeDelta = TimeDelta::hours(24);
 const ALERTS_MAX: usize = 10_000;
-/// The maximum number of firings that are kept for one alert. The oldest are dropped first.
+/// The maximum number of past firings (start and end times) that are remembered for one alert. The oldest are dropped
+/// first.
 pub const FIRINGS_MAX: usize = 50;
 
 /// The start and end of each recent firing, by alert, oldest first.

@@ -17,12 +17,14 @@ use chrono::TimeDelta;
 use super::silence_activity::{ActivityIndex, Silenced};
 use crate::base::clock::Time;
 
-/// The maximum duration of a run. After this time the decision is logged again, so that a decision that is still being
-/// repeated is never only in the oldest file.
+/// How long repetitions of a decision are only counted before the decision is logged in full again. Otherwise a
+/// decision that keeps repeating would be only in the oldest file, and be lost with it.
 pub const RUN_MAX: TimeDelta = TimeDelta::hours(6);
-/// How often a run's count is written to the log. A `kill -9` loses the repetitions since the last write.
+/// How often the number of repetitions of a decision is written to the log. A `kill -9` loses the repetitions since the
+/// last write.
 const WRITE_INTERVAL: TimeDelta = TimeDelta::hours(1);
-/// The maximum number of runs, which take about 10 MB. At the limit, decisions that would begin a run are not logged.
+/// The maximum number of decisions whose repetitions are counted at the same time. Their counters take about 10 MB. At
+/// the limit, a decision that would need a new counter is not logged.
 const RUNS_MAX: usize = 100_000;
 
 /// A hash of the inputs of a decision. Decisions with the same signature count as equal.
@@ -54,11 +56,13 @@ impl Signature {
     }
 }
 
-/// The dispatcher's handle to a run of equal decisions. Dropping the handle ends the run.
+/// Tracks a run, a series of equal decisions, so that the dispatcher logs only the first and counts the rest. Dropping
+/// it ends the run.
 #[derive(Debug, Default)]
 pub struct Run {
     current: Option<(Signature, Arc<Counter>)>,
-    /// The time of the last notification that this node has recorded a decision for, in microseconds since 1970.
+    /// When the last notification was sent for which this node has logged a decision, in microseconds since 1970. It
+    /// keeps one notification from being logged twice.
     notified_at: i64,
 }
 
@@ -68,11 +72,11 @@ struct Counter {
     id: u64,
     /// The silences that mute alerts at each repetition of the decision.
     silenced: Box<[Silenced]>,
-    /// When the run began. Like the other times in this struct, it is in microseconds since 1970.
+    /// When the repeated decision was first made, in microseconds since 1970 like the other times in this struct.
     began: i64,
     count: AtomicU64,
     last: AtomicI64,
-    /// The count that was last written to the log. `written_at` is the time of that write.
+    /// The decision's count as it was last written to the log. A higher current count still has to be written.
     written: AtomicU64,
     written_at: AtomicI64,
 }
@@ -86,15 +90,15 @@ pub struct Repeat {
 }
 
 impl Run {
-    /// Remembers `notified_at`, and returns whether it differs from that of the previous call. The caller uses this to
-    /// record each notification only once.
+    /// Whether the notification sent at `notified_at` is a different one than at the previous call. The caller uses
+    /// this to log each notification only once.
     pub fn is_new(&mut self, notified_at: Time) -> bool {
         let micros = notified_at.timestamp_micros();
         std::mem::replace(&mut self.notified_at, micros) != micros
     }
 
-    /// Counts a repetition and returns `true` if `signature` is that of the current run, unless the run has lasted for
-    /// [`RUN_MAX`].
+    /// Whether the decision with `signature` repeats the previous one, in which case the repetition is counted. Returns
+    /// `false` once it has repeated for [`RUN_MAX`], so that the caller logs it in full again.
     #[inline]
     pub(super) fn repeats(&self, signature: Signature, now: Time) -> bool {
         let Some((before, counter)) = &self.current else { return false };
@@ -108,7 +112,7 @@ impl Run {
         true
     }
 
-    /// Ends the current run, because a different decision follows.
+    /// Stops counting repetitions of the previous decision, because a different decision follows.
     pub(super) fn end(&mut self) {
         self.current = None;
     }
@@ -124,7 +128,8 @@ impl Counter {
         Repeat { id: self.id, count: self.count.load(Ordering::Relaxed), last }
     }
 
-    /// Returns the count if it has grown since it was last written, and marks it as written.
+    /// Returns how often the decision was made, if that count has grown since it was last written to the log. Marks the
+    /// count as written.
     fn take_unwritten(&self, now: Time) -> Option<Repeat> {
         let repeat = self.repeat();
         let before = self.written.swap(repeat.count, Ordering::Relaxed);
@@ -138,11 +143,13 @@ impl Counter {
     }
 }
 
-/// The counters of all runs, by the id of each run's first decision.
+/// The repetition counters of all runs, a run being a series of equal decisions. They are keyed by the id of the run's
+/// first decision, the only one that is logged in full.
 #[derive(Debug, Default)]
 pub struct Runs {
     counters: BTreeMap<u64, Arc<Counter>>,
-    /// The ids of the runs in which silences mute alerts.
+    /// The ids of those repeating decisions in which silences mute alerts. Their counters show when these silences last
+    /// had an effect.
     silenced: BTreeSet<u64>,
 }
 
@@ -157,7 +164,8 @@ impl Runs {
         self.counters.len() >= RUNS_MAX
     }
 
-    /// Begins a new run in `run`, after its first decision was logged with `id`.
+    /// Starts to count repetitions of the decision that was just logged with `id`, and stores the counter in `run`.
+    /// `silenced` are the silences that muted its alerts.
     pub fn begin(&mut self, run: &mut Run, signature: Signature, id: u64, silenced: Vec<Silenced>, now: Time) {
         let at = now.timestamp_micros();
         if !silenced.is_empty() {
@@ -178,8 +186,9 @@ impl Runs {
         run.current = Some((signature, counter));
     }
 
-    /// Removes the ended runs, and adds their silences to `activity`. Returns the counts to write, sorted by id: those
-    /// of the ended runs, and those that were last written at least [`WRITE_INTERVAL`] ago.
+    /// Removes the counters of decisions that no longer repeat, and notes in `activity` when their silences last muted
+    /// alerts. Returns the counts to write to the log, sorted by id: those of the removed counters, and those last
+    /// written at least [`WRITE_INTERVAL`] ago.
     pub fn sweep(&mut self, now: Time, activity: &mut ActivityIndex) -> Vec<Repeat> {
         let mut rest = Vec::new();
         let silenced = &mut self.silenced;
@@ -198,17 +207,19 @@ impl Runs {
         rest
     }
 
-    /// Returns all counts that have grown since they were last written, and marks them as written.
+    /// Returns the repetition counts that have grown since they were last written to the log, and marks them as
+    /// written.
     pub fn take_all_unwritten(&mut self, now: Time) -> Vec<Repeat> {
         self.counters.values().filter_map(|counter| counter.take_unwritten(now)).collect()
     }
 
-    /// Returns the counts of all runs whose decision was repeated at least once.
+    /// Returns the in-memory count of each decision that was repeated at least once.
     pub fn all(&self) -> impl Iterator<Item = Repeat> + '_ {
         self.counters.values().map(|counter| counter.repeat()).filter(|repeat| repeat.count > 1)
     }
 
-    /// Records in `activity` when the silences of the current runs last muted alerts.
+    /// Updates `activity`, the index of when each silence last muted alerts, with the repetitions that are counted in
+    /// memory. Repetitions do not update that index themselves.
     pub fn add_activity(&self, activity: &mut ActivityIndex) {
         for counter in self.silenced.iter().filter_map(|id| self.counters.get(id)) {
             counter.add_to(activity);

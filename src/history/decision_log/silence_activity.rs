@@ -38,11 +38,12 @@ pub struct Activity {
     pub at: Time,
     /// The number of alerts that the silence muted in the flushed group.
     pub alerts: u32,
-    /// Whether `alerts` is only a lower bound.
+    /// Whether the silence may have muted more alerts than were counted, because the log lists only some alerts of a
+    /// large group.
     pub or_more: bool,
 }
 
-/// The last activity of each silence, as far as this node's decision log shows it.
+/// Remembers for each silence when it last muted alerts and how many, according to this node's decision log.
 #[derive(Debug, Default)]
 pub struct ActivityIndex {
     last: HashMap<Arc<str>, Activity>,
@@ -50,7 +51,8 @@ pub struct ActivityIndex {
     since: Time,
 }
 
-/// One node's answer about the activity of some silences. `last` is in the order of the requested ids.
+/// One node's answer to a request for when certain silences last muted alerts. `last` has an entry for each requested
+/// silence, in the order of the request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeActivity {
     pub last: Vec<Option<Activity>>,
@@ -61,7 +63,8 @@ pub struct NodeActivity {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SilenceActivity {
     last: HashMap<Arc<str>, Activity>,
-    /// The time from which all answering nodes have records. `None` if no node keeps a decision log.
+    /// The time since which the decision logs of all answering nodes are complete. Earlier muting may be unknown.
+    /// `None` if no node keeps a decision log.
     pub since: Option<Time>,
     /// The names of the nodes that did not answer.
     pub unanswered: Vec<Arc<str>>,
@@ -117,8 +120,8 @@ impl ActivityIndex {
         }
     }
 
-    /// Adds the activity in the file `records`. Files must be added newest first. `repeats` has the repetition counts
-    /// from the newer files, and receives those of this file.
+    /// Updates the index from `records`, one file of the decision log. Files must be added newest first. `repeats`
+    /// carries the counts of repeated decisions from newer files to older ones, and this call adds to it.
     pub fn read(&mut self, records: &Records, repeats: &mut HashMap<u64, Repeat>) {
         for repeat in &records.repeats {
             let known = repeats.entry(repeat.id).or_insert(*repeat);
@@ -152,7 +155,7 @@ impl ActivityIndex {
         }
     }
 
-    /// Removes the activity from before `oldest`.
+    /// Forgets the silences that last muted alerts before `oldest`.
     pub fn forget_before(&mut self, oldest: Time) {
         self.last.retain(|_, last| last.at >= oldest);
         shrink!(self.last);
@@ -174,7 +177,8 @@ impl Activity {
 }
 
 impl SilenceActivity {
-    /// Starts with this node's answer `own` about the silences `ids`. `own` is `None` if this node's log is off.
+    /// Starts to combine the nodes' answers on when the silences `ids` last muted alerts, beginning with this node's
+    /// answer `own`. `own` is `None` if this node's decision log is off.
     #[must_use]
     pub fn of(own: Option<NodeActivity>, ids: &[Arc<str>]) -> Self {
         let mut all = SilenceActivity::default();
@@ -182,8 +186,8 @@ impl SilenceActivity {
         all
     }
 
-    /// Adds the `answer` of the peer `node`. It is `None` if the peer did not answer, and `Some(None)` if its log is
-    /// off.
+    /// Merges in what the peer `node` says about when the silences `ids` last muted alerts. `answer` is `None` if the
+    /// peer did not answer, and `Some(None)` if its decision log is off.
     pub fn add(&mut self, node: &Arc<str>, answer: Option<Option<NodeActivity>>, ids: &[Arc<str>]) {
         match answer {
             Some(known) => self.take(known, ids),
@@ -218,10 +222,10 @@ struct QuestionMessage {
 struct AnswerMessage {
     #[prost(bool, tag = "1")]
     off: bool,
-    /// The time from which the node's index is complete, in microseconds since 1970.
+    /// The time since which the answering node knows of all muting by silences, in microseconds since 1970.
     #[prost(sint64, tag = "2")]
     since: i64,
-    /// The last activity of each requested silence. Silences without known activity are left out.
+    /// When each requested silence last muted alerts. Silences that are not known to have muted any are left out.
     #[prost(message, repeated, tag = "3")]
     last: Vec<ActivityMessage>,
 }
@@ -253,7 +257,8 @@ pub fn read_question(bytes: &[u8]) -> Option<Vec<Arc<str>>> {
     Some(message.ids.iter().map(|id| id.as_str().into()).collect())
 }
 
-/// Encodes the answer to a peer's request. `known` is `None` if this node's log is off.
+/// Encodes `known`, which says when the requested silences last muted alerts, as the answer to a peer. `known` is
+/// `None` if this node's decision log is off.
 pub fn write_answer(known: Option<&NodeActivity>) -> Vec<u8> {
     let Some(known) = known else {
         return AnswerMessage { off: true, ..AnswerMessage::default() }.encode_to_vec();

@@ -20,7 +20,8 @@ use crate::{
     base::clock::Time,
 };
 
-/// The maximum length of a text in bytes. Longer texts are truncated.
+/// The maximum length in bytes of an error message, a receiver name or a route name in the log. Longer ones are
+/// truncated.
 const TEXT_BYTES_MAX: usize = 2 << 10;
 /// The maximum number of silence ids or time interval names that are logged as the reason for muting an alert.
 const NAMES_MAX: usize = 16;
@@ -28,7 +29,7 @@ const NAME_BYTES_MAX: usize = 256;
 /// The maximum size in bytes of the label sets in one block. Further alerts are written without their labels.
 const SETS_BYTES_MAX: usize = 2 << 20;
 
-/// The protobuf field numbers of a [`Block`].
+/// The protobuf field number of the node name in a [`Block`]. The constants below are the numbers of its other fields.
 const NODE: u32 = 1;
 const LABELS: u32 = 2;
 const GROUPS: u32 = 3;
@@ -63,7 +64,7 @@ struct BlockDecisions {
     decisions: Vec<DecisionMessage>,
 }
 
-/// A view of a [`GroupMessage`] that decodes only its number.
+/// A view of a [`GroupMessage`] that decodes only the hash by which decisions refer to the group.
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct GroupNumber {
     #[prost(fixed64, tag = "1")]
@@ -74,7 +75,7 @@ struct GroupNumber {
 struct LabelsMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// The `number` of the [`NamesMessage`] that has this set's label names.
+    /// The hash that identifies this label set's list of names. The names themselves are stored in a [`NamesMessage`].
     #[prost(fixed64, tag = "3")]
     names: u64,
     /// The label values, in the format of [`Labels::values_text`].
@@ -82,7 +83,7 @@ struct LabelsMessage {
     values: Bytes,
 }
 
-/// A list of label names, which all label sets with these names refer to by `number`.
+/// A list of label names that several label sets share. They refer to it by its hash, `number`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct NamesMessage {
     #[prost(fixed64, tag = "1")]
@@ -168,7 +169,7 @@ struct AlertMessage {
     /// The index of the reason in [`DecisionMessage::muted_by`], from 1. It is 0 if the alert is not muted.
     #[prost(uint32, tag = "3")]
     muted_by: u32,
-    /// The start of the firing, in whole seconds before the decision. `ended` has the same unit.
+    /// How many whole seconds before the decision the alert began to fire.
     #[prost(sint64, optional, tag = "4")]
     started: Option<i64>,
     #[prost(sint64, optional, tag = "5")]
@@ -179,7 +180,8 @@ const RESOLVED: u32 = 1;
 const NOTIFIED: u32 = 2;
 const CUT: u32 = 4;
 
-/// The values of [`MutedMessage::stage`].
+/// The value of [`MutedMessage::stage`] for an alert that silences mute. The constants below stand for the other ways
+/// of muting.
 const SILENCES: u32 = 1;
 const INHIBITED: u32 = 2;
 const MUTE_INTERVALS: u32 = 3;
@@ -223,7 +225,8 @@ struct RepeatMessage {
     last: i64,
 }
 
-/// Encodes decisions into blocks, and remembers which label sets and groups the current file or answer already has.
+/// Encodes decisions for a log file or for an answer to a peer. It remembers which label sets and groups it has already
+/// written there, so as not to repeat them.
 #[derive(Debug, Default)]
 pub struct Dictionary {
     written: Written,
@@ -449,10 +452,11 @@ fn time(micros: i64) -> Time {
     Time::from_timestamp_micros(micros).unwrap_or(Time::UNIX_EPOCH)
 }
 
-/// The partly decoded blocks of a file, or of a peer's answer. They keep the underlying bytes in memory.
+/// The content of one file of the decision log, or of a peer's answer. Decisions and labels are decoded only on demand,
+/// so this keeps the encoded bytes in memory.
 #[derive(Debug, Default)]
 pub struct Records {
-    /// The label sets by fingerprint, each as a key into `names` and the encoded values.
+    /// The alerts' label sets by fingerprint. Each is the hash of its list of label names, and its encoded values.
     labels: FingerprintMap<(u64, Bytes)>,
     names: HashMap<u64, Vec<String>>,
     groups: HashMap<u64, Bytes>,
@@ -565,7 +569,8 @@ impl Records {
         self.set(fingerprint)?.labels(&mut self.texts.borrow_mut())
     }
 
-    /// Returns the receiver and the group of the decision `message`. Both are empty if a damaged block had them.
+    /// Looks up the receiver and the aggregation group that the decision `message` refers to. Both are empty if they
+    /// were stored in a damaged part of the file.
     #[must_use]
     pub fn group(&self, message: &DecisionMessage) -> (Arc<str>, Arc<Group>) {
         let known = self.groups.get(&message.group).and_then(|bytes| GroupMessage::decode(&**bytes).ok());
@@ -668,8 +673,8 @@ impl DecisionMessage {
         self.alerts.iter().filter(|alert| alert.flags & CUT != 0).map(|alert| Fingerprint(alert.fingerprint))
     }
 
-    /// Returns the id of each silence that muted firing alerts, with the number of listed alerts that it muted. An
-    /// alert with several silences counts for each of them. A silence may be returned more than once.
+    /// Returns the id of each silence that muted firing alerts in this decision, with the number of logged alerts that
+    /// it muted. An alert with several silences counts for each of them. A silence may be returned more than once.
     pub fn silenced(&self) -> impl Iterator<Item = (&str, u32)> {
         let silences = self.muted_by.iter().zip(1..).filter(|(muted, _)| muted.stage == SILENCES);
         silences.flat_map(|(muted, index)| {
@@ -683,7 +688,7 @@ impl DecisionMessage {
         Time::from_timestamp(self.at.div_euclid(1_000_000).checked_sub(seconds?)?, 0)
     }
 
-    /// Returns the fingerprint, start and end of each listed alert whose firing has ended.
+    /// Returns the fingerprint, start time and end time of each alert in this decision that had stopped firing.
     pub fn ended(&self) -> impl Iterator<Item = (Fingerprint, Time, Time)> {
         self.alerts.iter().filter_map(|alert| {
             Some((Fingerprint(alert.fingerprint), self.before(alert.started)?, self.before(alert.ended)?))

@@ -68,14 +68,15 @@ struct Inner {
     writer: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// An item of the writer's queue.
+/// A message to the task that writes events: an event to write, or new outputs to switch to.
 enum Item {
     Event(Box<Record>),
-    /// Makes the writer switch to these outputs. It sends the old outputs back once all earlier events are written.
+    /// Tells the writer task to switch to these outputs. Once all earlier events are written, it returns the old
+    /// outputs through the channel.
     Outputs(Outputs, oneshot::Sender<Outputs>),
 }
 
-/// The recorder's metrics, with Alertmanager's names.
+/// The event recorder's Prometheus metrics. They have the same names as in Alertmanager.
 #[derive(Clone, Debug)]
 pub struct EventMetrics {
     recorded: IntCounterVec,
@@ -169,13 +170,15 @@ impl Events {
         }
     }
 
-    /// Whether any output is open. If none is, [`Events::record`] does not call `make`.
+    /// Whether any output is open, so that events are recorded. If not, [`Events::record`] does not even build its
+    /// event.
     #[must_use]
     pub fn is_recording(&self) -> bool {
         self.0.as_ref().is_some_and(|inner| inner.has_outputs.load(Ordering::Relaxed))
     }
 
-    /// Whether some output takes [`Event::AlertReposted`].
+    /// Whether any output wants an event each time that a known alert is posted again ([`Event::AlertReposted`]). Only
+    /// outputs with the schema of Alertmanager 0.35 do.
     #[must_use]
     pub fn takes_reposts(&self) -> bool {
         self.0.as_ref().is_some_and(|inner| inner.takes_reposts.load(Ordering::Relaxed))

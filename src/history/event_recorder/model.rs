@@ -101,7 +101,7 @@ pub struct Notification {
     pub integration: (&'static str, usize),
 }
 
-/// Why the notification was due.
+/// Why a notification was sent, as the event recorder reports it: for example new alerts, resolved alerts or a repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
     Unspecified,

@@ -24,8 +24,8 @@ use crate::{
     net::http_client::{ClientOptions, HttpConfigError},
 };
 
-/// The bytes that an output's queue may hold per event of its capacity, within the two bounds below. The queue needs a
-/// limit in bytes, because the event of a notification lists all alerts of its group.
+/// The assumed size of an event in bytes. Multiplied by a queue's capacity in events, it gives the queue's limit in
+/// bytes, which is then clamped. That limit is needed because a notification's event lists all alerts of its group.
 const BYTES_PER_EVENT: usize = 2 << 10;
 const QUEUE_BYTES_MIN: usize = 16 << 20;
 const QUEUE_BYTES_MAX: usize = 256 << 20;
@@ -71,7 +71,8 @@ struct Identity {
 }
 
 impl Identity {
-    /// Derives the label and the schema from the output's `name`. An output without a name is labelled by `target`.
+    /// Chooses an output's metric label and event schema from its configured `name`. Without a name, the label uses
+    /// `target`, the output's destination.
     ///
     /// Alertmanager 0.35 requires a name and earlier releases reject it, so the name shows which schema the consumer
     /// expects.
@@ -100,7 +101,7 @@ struct Remote {
     bytes_max: u32,
 }
 
-/// An encoded event that counts against its output's byte budget until it is dropped.
+/// An encoded event in an output's queue. It counts against the queue's limit in bytes until it is dropped.
 struct Queued {
     bytes: Bytes,
     _permit: OwnedSemaphorePermit,
@@ -159,7 +160,8 @@ impl Outputs {
         self.local.is_empty() && self.remote.is_empty()
     }
 
-    /// Whether some output takes [`Event::AlertReposted`].
+    /// Whether any output wants an event each time that a known alert is posted again ([`Event::AlertReposted`]). Only
+    /// outputs with the schema of Alertmanager 0.35 do.
     pub fn take_reposts(&self) -> bool {
         let local = self.local.iter().map(|(identity, _)| identity);
         local.chain(self.remote.iter().map(|remote| &remote.identity)).any(|identity| identity.schema == Schema::V2)
@@ -198,7 +200,7 @@ impl Outputs {
     }
 }
 
-/// An event's type and its bytes.
+/// An encoded event: the name of its type, for metrics, and its bytes.
 type Encoded = (&'static str, Bytes);
 
 struct Batch {
@@ -227,8 +229,8 @@ impl Remote {
         Remote { identity, encoding, workers, drops, byte_budget, bytes_max }
     }
 
-    /// Queues the event `bytes`, or returns `false` if the queue is full. An event that exceeds the whole byte budget
-    /// is accepted if nothing else is queued or in flight.
+    /// Queues the encoded event `bytes`, or returns `false` if the queue is full. An event that is larger than the
+    /// queue's whole limit in bytes is accepted if nothing else is queued or in flight.
     fn offer(&self, bytes: &Bytes) -> bool {
         let size = u32::try_from(bytes.len()).unwrap_or(u32::MAX).min(self.bytes_max);
         let Ok(permit) = Arc::clone(&self.byte_budget).try_acquire_many_owned(size) else { return false };

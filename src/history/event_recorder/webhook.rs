@@ -140,7 +140,7 @@ async fn batch_events(batch: EventBatch, mut events: mpsc::Receiver<Bytes>, bodi
     }
 }
 
-/// A JSON array under construction.
+/// A JSON array of encoded events that is being filled, to be posted as one request body.
 #[derive(Default)]
 struct Array {
     text: Vec<u8>,

@@ -17,14 +17,16 @@ use crate::{
 
 /// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
 const STALE: TimeDelta = TimeDelta::minutes(1);
-/// The longest pause within one series of failures or of muted flushes. After a longer pause, a new series begins.
+/// The longest pause between two failed attempts, or between two flushes that muted an alert, for which the history
+/// shows them as one series.
 const PAUSE: TimeDelta = TimeDelta::hours(1);
 
 pub struct Collector {
     query: Query,
     history: MergedHistory,
     targets: HashSet<Arc<Target>>,
-    /// The estimated size of the history in bytes. It grows with each decision, and is recomputed at `bytes_max`.
+    /// The estimated size of the history in bytes. Each added decision increases it, and it is counted afresh when it
+    /// exceeds `bytes_max`.
     bytes: usize,
     bytes_max: usize,
 }
@@ -176,7 +178,8 @@ impl Collector {
         }));
     }
 
-    /// Adds `decision` as a notification or as a failure, if its message had at least one of `alerts`.
+    /// Adds `decision` to the history as a sent notification or as a failed attempt. `alerts` are those of its alerts
+    /// that match the query. Nothing is added if none of them was in the message.
     fn add_attempt(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
         let sent_as = |status| -> Box<[Fingerprint]> {
             let sent = alerts.iter().filter(|alert| alert.notified && alert.status == status);
@@ -237,15 +240,17 @@ impl Collector {
         self.history.notifications.push(notified);
     }
 
-    /// Sorts the notifications and keeps one record of each: that of the sending node, or else the peer's record with
-    /// the most alerts. The peers' records differ, because each lists only the alerts that the peer still had.
+    /// Sorts the notifications, and removes duplicates that come from several nodes logging the same one. The sending
+    /// node's entry is preferred, and otherwise the one with the most alerts, since a peer logs only the alerts that it
+    /// still had.
     fn dedup_notifications(&mut self) {
         let all = &mut self.history.notifications;
         all.sort_unstable_by(|a, b| a.at.cmp(&b.at).then_with(|| a.order().cmp(&b.order())));
         all.dedup_by(|other, kept| other.is_recorded_by_peer && other.at == kept.at && other.target == kept.target);
     }
 
-    /// Removes duplicate records, and then the oldest events, until at least an eighth of `bytes_max` is free.
+    /// Shrinks the history until at least an eighth of its memory limit is free. It first removes duplicate
+    /// notifications, and then the oldest events.
     fn make_room(&mut self) {
         self.dedup_notifications();
         self.count_bytes();
@@ -263,7 +268,8 @@ impl Collector {
         self.bytes = footprint::history(&self.history) + targets;
     }
 
-    /// Returns the time by which the oldest sixteenth of the events had ended, or `None` if there are no events.
+    /// Returns the cut-off time for dropping the oldest sixteenth of the history's firings, notifications and failures.
+    /// `None` if the history has none.
     fn end_of_oldest_events(&self) -> Option<Time> {
         let MergedHistory { alerts, notifications, failures, .. } = &self.history;
         let mut times: Vec<Time> =
@@ -295,9 +301,10 @@ impl Collector {
         }
     }
 
-    /// Removes duplicates, joins related records, and returns the history.
+    /// Removes duplicates, joins the log entries about the same firing or series of failures, and returns the history.
     ///
-    /// `nodes` says how each node answered, which determines the gaps. If it is empty, no node counts as missing.
+    /// `nodes` says which nodes answered and how far back their logs reach, so that the history can state what it
+    /// lacks. If `nodes` is empty, no node counts as missing.
     #[must_use]
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
         self.dedup_notifications();
@@ -332,7 +339,8 @@ impl Target {
 }
 
 impl Notified {
-    /// Returns the sort key among records with the same time. The best record of a notification sorts first.
+    /// Returns the key for sorting notifications with the same time. Among duplicates, the sending node's entry sorts
+    /// first, followed by the entries with the most alerts.
     fn order(&self) -> impl Ord {
         let size = (self.firing.len(), self.resolved.len());
         (self.target.order(), self.is_recorded_by_peer, Reverse(size), &self.node, &self.firing, &self.resolved)
@@ -340,8 +348,8 @@ impl Notified {
 }
 
 impl Firing {
-    /// Merges `other`, another record of the same firing, into this one. The later record decides the end, but a record
-    /// with an end also wins over one without an end that is less than [`STALE`] later.
+    /// Merges `other`, another observation of the same firing, into this one. The end time is taken from the later
+    /// observation. But "still firing" overrides an end only if it was seen at least [`STALE`] later.
     fn absorb(&mut self, other: Firing) {
         let weight = |firing: &Firing| firing.last_seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
         let end = if weight(&other) > weight(self) { other.end } else { self.end };
@@ -349,8 +357,8 @@ impl Firing {
     }
 }
 
-/// Joins the records in `sorted` that have different starts but describe one firing. The two Prometheus servers of a
-/// pair report different starts, and older records have no start at all.
+/// Merges entries that describe the same firing of an alert although their start times differ. This happens because two
+/// Prometheus replicas report different starts, and older releases logged none. `sorted` is ordered by start.
 fn joined(sorted: &[Firing]) -> Vec<Firing> {
     let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
     for firing in sorted {
@@ -367,10 +375,11 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
     all
 }
 
-/// Keeps one record for each firing and target that was never delivered, and none if some node did deliver the firing.
+/// Removes duplicates from `all`, the alerts that ended before they could be delivered, so that one entry remains for
+/// each firing and destination. Also removes the alerts that some node did deliver.
 ///
-/// Every node records a firing that it gives up, even a node that was partitioned while another one delivered the
-/// firing.
+/// This is needed because every node logs the alerts that it gives up on, even a node that was partitioned while
+/// another one delivered them.
 fn dedup_never_delivered(
     mut all: Vec<NeverDelivered>,
     history: &MergedHistory,
@@ -396,8 +405,8 @@ fn dedup_never_delivered(
     all
 }
 
-/// Joins the `failures` of each target between two of its notifications into one, and sets `delivered_at` if a retry
-/// succeeded.
+/// Merges consecutive `failures` for the same integration and group into one series, unless a successful notification
+/// or a long pause lies between them. Sets a series' `delivered_at` if a retry succeeded.
 fn joined_failures(
     mut failures: Vec<Failure>,
     notifications: &[Notified],
@@ -440,7 +449,8 @@ fn joined_failures(
     all
 }
 
-/// Returns the alerts of `failure` whose firing an earlier notification had already delivered to the same target.
+/// Returns those alerts of the failed attempts in `failure` that the integration already knew to be firing, from an
+/// earlier successful notification.
 fn delivered_before(
     failure: &Failure,
     history: &MergedHistory,

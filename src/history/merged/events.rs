@@ -17,10 +17,11 @@ pub struct Event<'a> {
 
 pub enum What<'a> {
     Fired(&'a Firing),
-    /// A silence or an acknowledgement began to cover the alert.
+    /// A silence began to cover the alert. It may be an acknowledgement, a silence whose comment starts with `ACK!`.
     Silenced(&'a Silence),
     Muted(&'a Mute),
-    /// A notification had the alert with this status. The last field has the failed attempts that preceded it.
+    /// A notification reported the alert as firing or resolved, as the `Status` says. The `Failure` holds the failed
+    /// attempts before it, if it was a retry.
     Notified(&'a Notified, Status, Option<&'a Failure>),
     /// Attempts to notify the alert failed, and no retry succeeded.
     Failed(&'a Failure),
@@ -51,8 +52,8 @@ impl MergedHistory {
         events
     }
 
-    /// Passes to `add` the start and end of each of `silences` that covered a firing, and each period of muting that
-    /// none of these silences explains.
+    /// Calls `add` with each event about the muting of one alert. These are the start and end of each of `silences`
+    /// that covered the alert while it fired, and the start of any muting for another reason, such as an inhibition.
     fn muting_events<'a>(
         &self,
         timeline: &'a AlertTimeline,

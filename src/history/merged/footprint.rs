@@ -4,9 +4,11 @@
 use super::{AlertTimeline, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified, Target};
 use crate::{alert::Labels, history::decision_log::Muted};
 
-/// The bytes for one firing. A report also keeps each firing in a table and in a list.
+/// The estimated memory in bytes for one firing of an alert. It counts three copies, because a report also keeps each
+/// firing in a table and in a list.
 pub const FIRING: usize = 3 * size_of::<Firing>();
-/// The bytes for one receiver of an alert. The web UI's Why page builds and sorts a result for each such receiver.
+/// The estimated memory in bytes for each receiver that an alert was routed to. It includes the result that the web UI
+/// builds for that receiver to explain why the alert was or was not notified.
 pub const RECEIVER: usize = 200;
 pub const NEVER_DELIVERED: usize = 3 * size_of::<NeverDelivered>();
 
@@ -39,7 +41,8 @@ pub fn failure(failure: &Failure) -> usize {
     2 * size_of::<Failure>() + alerts + failure.error.len()
 }
 
-/// Returns the bytes for all of `history` except its targets, which are shared and which the collector counts.
+/// Estimates the memory of `history` in bytes. The notifications' destinations (`Target`) are not included, because
+/// they are shared, and the caller counts them once.
 pub fn history(history: &MergedHistory) -> usize {
     let timeline = |timeline: &AlertTimeline| {
         let mutes: usize = timeline.mutes.iter().map(|each| mute(&each.by)).sum();

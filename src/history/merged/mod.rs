@@ -31,39 +31,41 @@ use crate::{
     integrations::IntegrationConfig,
 };
 
-/// The number of firings within one day from which an alert counts as flapping.
+/// An alert counts as flapping if it starts to fire at least this many times within one day.
 pub const FLAPPING_FROM: usize = 3;
 
 /// The firings, notifications and failures of one period, merged from the decision logs of all nodes.
 #[derive(Debug, Default)]
 pub struct MergedHistory {
-    /// The start of the period. It is later than requested if the logs do not reach back that far, or if the history
-    /// was too large. [`MergedHistory::gaps`] then says why.
+    /// The start of the period that this history covers. It is later than requested if the decision logs do not reach
+    /// back that far, or if the history did not fit into memory. [`MergedHistory::gaps`] then says why.
     pub from: Time,
     pub until: Time,
     /// The notifications that were sent, oldest first.
     pub notifications: Vec<Notified>,
     pub failures: Vec<Failure>,
-    /// The firings that were never delivered, oldest first, with one entry for each firing and target.
+    /// The alerts that ended before their "firing" notification could be delivered, oldest first. There is one entry
+    /// for each firing and each destination that missed it.
     pub never_delivered: Vec<NeverDelivered>,
     pub alerts: FingerprintMap<AlertTimeline>,
     pub gaps: Vec<Gap>,
-    /// The permit that keeps other histories from being read until this one is dropped. `None` if this history was not
-    /// read from the logs.
+    /// The semaphore permit that lets only one merged history be in memory at a time. It is released when this history
+    /// is dropped. `None` if this history was not read from the decision logs.
     pub permit: Option<HistoryPermit>,
 }
 
 /// A way in which a [`MergedHistory`] is incomplete.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Gap {
-    /// No node's log reaches back further than [`MergedHistory::from`].
+    /// The history starts later than requested, because no node's decision log reaches back far enough.
     Short,
-    /// Only the time from [`MergedHistory::from`] on fits into memory.
+    /// The history starts later than requested, because its older part did not fit into memory.
     TooLarge,
-    /// The named node did not answer, has its log switched off, or has a log that begins too late. Its notifications
-    /// are known only from the other nodes.
+    /// The named node's decision log is missing from the history: the node did not answer, has the log switched off, or
+    /// began it too late. That node's notifications are known only from the other nodes.
     Node(Arc<str>, Answered),
-    /// Some groups had more alerts than a decision lists.
+    /// Some alerts may be missing from the history, because the decision log lists only a limited number of alerts for
+    /// each flush of a group.
     Unlisted,
 }
 
@@ -82,28 +84,30 @@ pub struct Notified {
     pub target: Arc<Target>,
     /// The name of the node that sent the notification.
     pub node: Arc<str>,
-    /// Why the notification was due. It is [`Why::NotifiedElsewhere`] if only peers of the sending node have a record,
-    /// since they do not know the reason.
+    /// Why the notification was sent. Only the sending node knows the reason, so this is [`Why::NotifiedElsewhere`] if
+    /// that node's decision log is not available.
     pub why: Why,
     pub firing: Box<[Fingerprint]>,
     pub resolved: Box<[Fingerprint]>,
-    /// The alerts of `firing` and `resolved` that a limit kept out of the message, sorted. Only the sending node's
-    /// record has them.
+    /// The alerts that a limit such as `max_alerts` kept out of the message, sorted. They are also in `firing` or
+    /// `resolved`. Empty if the sending node's decision log is not available.
     pub cut: Box<[Fingerprint]>,
-    /// Whether the message's text was truncated, so that it may lack more alerts than those in `cut`.
+    /// Whether the message's text was truncated. If so, alerts may be missing from it, and it is not known which.
     pub is_shortened: bool,
-    /// Whether the message had a firing alert. That may be an alert that the decision does not list.
+    /// Whether the message had a firing alert. This can be true although `firing` is empty, because the decision log
+    /// does not list all alerts of a large group.
     pub is_firing: bool,
-    /// The duration of the request, or `None` if the sending node's record is missing.
+    /// How long it took to send the notification. `None` if the sending node's decision log is not available.
     pub took: Option<Duration>,
-    /// How the message differed from the configured one, such as by a failed template. `None` if it did not differ.
+    /// What went wrong with a message that was sent nevertheless, such as a template that failed. `None` if the message
+    /// was sent as configured.
     pub degradation: Option<Box<str>>,
     pub silence_ended: Option<Arc<str>>,
     /// Whether this record comes from a peer of the sending node, which only saw the entry in the notification log.
     is_recorded_by_peer: bool,
 }
 
-/// A series of failed attempts to notify one target, on any of the nodes.
+/// A series of failed attempts to notify one integration about one group. The attempts may come from several nodes.
 #[derive(Debug)]
 pub struct Failure {
     pub from: Time,
@@ -113,21 +117,23 @@ pub struct Failure {
     /// The error message of the last attempt.
     pub error: Box<str>,
     pub alerts: Vec<Fingerprint>,
-    /// The subset of `alerts` that at least one attempt had as resolved.
+    /// The alerts that at least one of the failed attempts tried to report as resolved. They are also in `alerts`.
     pub resolved: Vec<Fingerprint>,
-    /// The subset of `alerts` whose firing an earlier notification had already delivered to this target.
+    /// The alerts of the failed attempts that the integration already knew to be firing, from an earlier successful
+    /// notification.
     pub delivered_before: Vec<Fingerprint>,
     /// When a retry delivered the alerts, or `None` if no retry succeeded.
     pub delivered_at: Option<Time>,
 }
 
-/// A firing that ended before it could be delivered to `target`, and that is not retried any more.
+/// An alert that ended before its "firing" notification could be delivered to the integration in `target`. The
+/// notification is not retried any more.
 #[derive(Debug)]
 pub struct NeverDelivered {
     pub at: Time,
     pub target: Arc<Target>,
     pub alert: Fingerprint,
-    /// The start of the firing.
+    /// When the alert whose notification was never delivered began to fire.
     pub start: Time,
 }
 
@@ -145,11 +151,12 @@ pub struct AlertTimeline {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Firing {
     pub start: Time,
-    /// The end of the firing, or `None` if no flush saw it end.
+    /// When the alert stopped firing, or `None` if no flush saw it resolved.
     pub end: Option<Time>,
-    /// The time of the last flush that had this firing.
+    /// The time of the last flush that included the alert during this firing.
     pub last_seen: Time,
-    /// Whether `start` and `end` are the alert's own times. Older records lack these, so the times of flushes are used.
+    /// Whether `start` and `end` are the alert's own `startsAt` and `endsAt`. Decisions logged by older releases lack
+    /// these, so the times of flushes are used instead.
     pub is_exact: bool,
 }
 
@@ -168,7 +175,8 @@ impl MergedHistory {
         Self::read_with(reader, reader.limiter().history_permit().await, query, now, |_| {}).await
     }
 
-    /// Drops this history and reads another one for `query`, without releasing the permit in between.
+    /// Drops this history and reads another one for `query`. It keeps the permit that allows one history in memory, so
+    /// no other request can get in between.
     pub async fn replace(mut self, reader: &Reader, query: &Query, now: Time) -> Self {
         let permit = self.permit.take();
         drop(self);
@@ -179,8 +187,8 @@ impl MergedHistory {
         }
     }
 
-    /// Reads a history like [`Self::read`], under a `permit` that the caller already has. Also passes each decision to
-    /// `also`.
+    /// Reads the history that `query` selects from all nodes, like [`Self::read`]. The caller already has the `permit`
+    /// to hold a history in memory. Each decision that is read is also passed to the callback `also`.
     pub async fn read_with(
         reader: &Reader,
         permit: HistoryPermit,
@@ -210,7 +218,7 @@ impl MergedHistory {
         MergedHistory { permit: Some(permit), ..history }
     }
 
-    /// Returns the last failure of each integration of each receiver, unless a successful notification followed it.
+    /// Returns the latest series of failed attempts of each integration that has not sent successfully since.
     #[must_use]
     pub fn last_failures(&self) -> Vec<&Failure> {
         let mut last = BTreeMap::new();
@@ -230,8 +238,9 @@ impl MergedHistory {
         last.into_values().collect()
     }
 
-    /// Removes the notifications of heartbeat alerts and of drills (`carillonctl cluster drill`), and returns how many
-    /// of them had a firing alert. The failures of drills are removed too, but those of heartbeats stay.
+    /// Removes the notifications about heartbeat alerts, which always fire, and about the test alerts of
+    /// `carillonctl cluster drill`. Returns how many of them were "firing" notifications. Failed attempts are removed
+    /// only for the test alerts.
     pub fn leave_out_heartbeats(&mut self) -> usize {
         let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|timeline| &timeline.labels);
         let is_drill = |alert: &Fingerprint| labels(alert).is_some_and(is_drill_alert);
@@ -302,7 +311,8 @@ impl Notified {
 }
 
 impl Gap {
-    /// Describes the gap for users. `from` is [`MergedHistory::from`], formatted in the user's time zone.
+    /// Returns a sentence that tells users what is missing from the history. `from` is the start of the history,
+    /// formatted in the user's time zone.
     #[must_use]
     pub fn text(&self, from: &str) -> String {
         match self {
@@ -331,8 +341,8 @@ impl Gap {
 }
 
 impl AlertTimeline {
-    /// Returns the firing that a notification at the time `at` is about: the last one that had started by then, or else
-    /// the first one.
+    /// Returns the firing that a notification sent at `at` is about: the alert's latest firing that had started by
+    /// then. If none had started, returns its earliest firing.
     #[must_use]
     pub fn firing_at(&self, at: Time) -> Option<&Firing> {
         self.firings.get(self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1))

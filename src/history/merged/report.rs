@@ -20,7 +20,7 @@ use crate::{
 /// The options of a report: which labels it is grouped by, and which hours of which time zone count as night.
 #[derive(Clone, Debug)]
 pub struct ReportOptions {
-    /// The names of the labels to group by, separated by commas. Each combination of their values is one *subject*.
+    /// The names of the labels that the report is grouped by, separated by commas, such as `alertname,team`.
     pub by: String,
     pub night: Night,
     pub zone: Tz,
@@ -40,21 +40,26 @@ pub struct Report {
     pub night: String,
     /// A sentence for each way in which the figures are incomplete. Empty if they are complete.
     pub gaps: Vec<String>,
-    /// The time before which acknowledgements are no longer kept, or `None` if they are kept for the whole period.
+    /// The time before which the report lacks acknowledgements (`ACK!` silences), because expired silences are deleted.
+    /// `None` if they are still stored for the report's whole period.
     pub acknowledgements_from: Option<Time>,
-    /// The number of notifications about heartbeat alerts and drills that were left out of all other figures.
+    /// The number of notifications about heartbeat alerts, which always fire, and about the test alerts of
+    /// `carillonctl cluster drill`. The report's other figures leave them out.
     pub heartbeats_left_out: usize,
     pub total: Row,
-    /// A row for each integration of each receiver.
+    /// The report's statistics for each integration of each receiver, one row each.
     pub receivers: Vec<Row>,
     pub by: String,
-    /// A row for each value of the labels in `by` and each receiver, with the most firing notifications first. A
-    /// notification with two values counts for both, and one that went to several integrations counts once.
+    /// One row for each receiver and each value of the labels that the report is grouped by, such as each `alertname`.
+    /// Rows with the most firing notifications come first. A notification counts in the row of each value among its
+    /// alerts, but only once if it went to several integrations.
     pub subjects: Vec<Row>,
-    /// The number of rows that were dropped from the end of `subjects` to save memory. `gaps` mentions them too.
+    /// The number of per-label-value rows (`subjects`) that were dropped to save memory. The rows with the fewest
+    /// firing notifications are dropped, and a sentence in `gaps` tells the user.
     #[serde(skip)]
     pub subjects_left_out: usize,
-    /// The comparison with Alertmanager's notifications, or `None` if this node is not a shadow (`--shadow.of`).
+    /// The comparison of this node's notifications with those of the Alertmanager that `--shadow.of` names. `None`
+    /// without that flag.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shadow: Option<Comparison>,
 }
@@ -68,26 +73,31 @@ pub struct Row {
     pub receiver: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub integration: String,
-    /// The number of notifications with a firing alert. `at_night` and `repeats` count subsets of them.
+    /// The number of notifications that had at least one firing alert, including repeats and those sent at night.
     pub firing: usize,
     pub at_night: usize,
     pub repeats: usize,
     /// The number of notifications with only resolved alerts.
     pub resolved: usize,
     pub failed_attempts: u64,
-    /// The number of series of failed attempts after which no retry succeeded.
+    /// How often sending failed for good: the number of series of failed attempts that no successful retry followed.
     pub undelivered: usize,
-    /// The number of firings that ended before they could be delivered. Each firing counts once.
+    /// How often an alert ended before its "firing" notification could be delivered. Each firing counts once, however
+    /// many integrations missed it.
     pub never_delivered: usize,
-    /// The number of firings that were notified. `short_firings` counts those that ended within 10 minutes.
+    /// The number of distinct alert firings that were notified. A firing, the time from an alert's start to its end,
+    /// counts once however often it was notified.
     pub firings: usize,
+    /// The number of notified alert firings that ended within 10 minutes of their start.
     pub short_firings: usize,
-    /// The number of alerts with three notified firings within one day. `most_firings` is the highest number of
-    /// notified firings of any one alert.
+    /// The number of flapping alerts: those that started to fire, and were notified, at least three times within one
+    /// day.
     pub flapping: usize,
+    /// The highest number of times that any one alert started to fire and was notified.
     pub most_firings: usize,
     pub acknowledged: usize,
-    /// The median time from the first notification of a firing to its acknowledgement. `None` if none was acknowledged.
+    /// The median time from an alert's first notification until someone acknowledged it with an `ACK!` silence. `None`
+    /// if no alert was acknowledged.
     pub seconds_to_acknowledge: Option<i64>,
 }
 
@@ -119,8 +129,8 @@ impl ReportOptions {
         self.by.split(',').map(str::trim)
     }
 
-    /// Returns the subject of `alert`: its values of the labels in `by`, separated by commas. The result is empty if
-    /// the alert has none of these labels.
+    /// Returns the text under which the report groups `alert`: its values of the labels in `by`, separated by commas.
+    /// The text is empty if the alert has none of these labels.
     #[must_use]
     pub fn value(&self, alert: &Labels) -> String {
         let values: Vec<&str> = self.names().map(|name| alert.get(name).unwrap_or_default()).collect();
@@ -160,8 +170,8 @@ impl fmt::Display for Night {
 impl Report {
     /// Computes the report for the part of `history` that begins at `from`.
     ///
-    /// `silences` are all stored silences, among which the acknowledgements are found. Silences that ended before
-    /// `kept_from` are no longer stored.
+    /// `silences` are all stored silences. They show which alerts were acknowledged with an `ACK!` silence. Silences
+    /// that ended before `kept_from` are no longer stored.
     #[must_use]
     pub fn of(
         history: &MergedHistory,
@@ -201,8 +211,8 @@ impl Report {
         }
     }
 
-    /// Returns the rows of `receivers` and `subjects` as one CSV table. The first column is empty for the former, and
-    /// has `by` for the latter.
+    /// Returns the report as one CSV table: first the rows for each integration, then those for each value of the
+    /// grouping labels. Only the latter fill the first column, with the names of these labels.
     #[must_use]
     pub fn csv(&self) -> String {
         let mut out = String::from(

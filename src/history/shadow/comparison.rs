@@ -1,4 +1,5 @@
-//! The part of a report that compares a shadow's notifications with Alertmanager's, and the texts that present it.
+//! The section of a report that shows where Carillon would have notified differently from Alertmanager, with its texts
+//! for users. Only a shadow has it: a node that follows a running Alertmanager and only pretends to notify.
 
 use std::collections::BTreeMap;
 
@@ -11,29 +12,36 @@ use crate::{base::clock::Time, go::text::format_go_duration, history::merged::re
 #[serde(default, rename_all = "camelCase")]
 pub struct Comparison {
     pub of: String,
-    /// Whether notifications could be compared during at least a part of the period.
+    /// Whether Carillon's notifications could be compared with Alertmanager's during at least a part of the report's
+    /// period.
     pub compared: bool,
-    /// Why notifications are not being compared at present, or `None` if they are.
+    /// Why Carillon's notifications cannot be compared with Alertmanager's at present. `None` while the comparison
+    /// works.
     pub trouble: Option<String>,
-    /// A sentence for users if the two configurations differed or could not be compared.
+    /// A warning for users that Carillon's configuration differed from Alertmanager's, or that this could not be
+    /// checked. `None` if there is nothing to warn of.
     pub configurations: Option<String>,
     pub receivers: Vec<Tally>,
-    /// The firings that the two programs notified differently, sorted by the worst verdict and then by the newest.
+    /// The alert firings that only one of Alertmanager and Carillon notified, or that one of them notified late. Those
+    /// that Carillon missed come first. Among differences of the same kind, the newest comes first.
     pub differences: Vec<Difference>,
-    /// Alertmanager's notifications that were not compared. Those that Carillon has not sent come first.
+    /// Alertmanager's notifications for which it cannot be decided whether Carillon behaved the same, for example
+    /// because the alert fired too briefly. Those without a notification by Carillon come first.
     pub uncompared: Vec<Difference>,
-    /// The firings that Alertmanager notified again after they had ended.
+    /// The cases in which Alertmanager repeated a "firing" notification although the alert had already ended.
     pub stale_repeats: Vec<Difference>,
-    /// The number of entries that were left out of the three lists because of their length limit.
+    /// The total number of entries that were left out of `differences`, `uncompared` and `stale_repeats`, because these
+    /// lists have a maximum length.
     pub unlisted: usize,
     pub fallbacks: Vec<Fallback>,
-    /// The numbers of notifications by type of integration, for the time in which Alertmanager's notification log could
-    /// not be read. `None` if no such numbers were recorded.
+    /// How many notifications Alertmanager and Carillon each sent, by type of integration. These totals replace the
+    /// exact comparison while Alertmanager's notification log cannot be read. `None` if no totals were recorded.
     pub rough: Option<BTreeMap<String, Sent>>,
     pub gaps: Vec<String>,
 }
 
-/// The numbers of one receiver's firings, by how the notifications of the two programs compare.
+/// One receiver's row in the comparison of Carillon with Alertmanager. It counts how many alert firings both programs
+/// notified alike, how many they notified differently, and how many could not be compared.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Tally {
@@ -41,18 +49,23 @@ pub struct Tally {
     pub both: usize,
     pub only_alertmanager: usize,
     pub only_carillon: usize,
-    /// The number of firings that both programs notified, but one of them only after the flush at which it was due.
+    /// The number of alert firings that Alertmanager and Carillon both notified, but one of them late: after the flush
+    /// that should have sent the notification.
     pub apart: usize,
-    /// The number of firings in `apart` for which Carillon was the later program.
+    /// The number of alert firings that Alertmanager notified first and Carillon notified late. `apart` counts them
+    /// too.
     pub late: usize,
-    /// The number of firings that were so short, or followed so short a pause, that the timing of flushes decided
-    /// whether they were notified.
+    /// The number of alert firings that were not compared because they were very short, or began very soon after the
+    /// previous firing. Whether such a firing is notified depends on when the flushes happen to fall.
     pub short: usize,
-    /// The number of firings that the shadow did not see completely, or for which one program's flush is still to come.
+    /// The number of alert firings that were not compared because this node did not observe them completely, or because
+    /// Alertmanager or Carillon may still notify them at its next flush.
     pub undecided: usize,
-    /// The number of differently notified firings that a deliberate difference from Alertmanager explains.
+    /// The number of alert firings that Carillon notified differently from Alertmanager on purpose, for a reason that
+    /// docs/differences.md lists.
     pub deliberate: usize,
-    /// The number of firings that Alertmanager notified again after their end. Each is also in one of the other counts.
+    /// The number of alert firings for which Alertmanager repeated its "firing" notification after the alert had ended.
+    /// These firings are also counted in the other fields, according to their first notification.
     pub stale_repeats: usize,
 }
 
@@ -61,7 +74,8 @@ pub struct Tally {
 pub struct Difference {
     pub fingerprint: String,
     pub labels: BTreeMap<String, String>,
-    /// A description of firings that the shadow did not see. If it is set, the fingerprint and the labels are empty.
+    /// Set if this entry stands for alerts that Alertmanager notified but that this node never saw. The text gives
+    /// their number and their group. The entry's fingerprint and labels are then empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unseen: Option<String>,
     pub receiver: String,
@@ -74,7 +88,8 @@ pub struct Difference {
 impl Tally {
     pub const HEADS: [&str; 5] = ["Same", "Missed", "Late", "Extra", "Not compared"];
 
-    /// Returns the numbers for the report's columns, in the order of [`Tally::HEADS`].
+    /// Returns how many of the receiver's alert firings belong in each column of the comparison table, in the order of
+    /// [`Tally::HEADS`]: same, missed, late, extra and not compared.
     #[must_use]
     pub fn counts(&self) -> [usize; 5] {
         [self.both, self.only_alertmanager, self.late, self.extra(), self.uncompared()]
@@ -161,7 +176,9 @@ impl Comparison {
         sentences
     }
 
-    /// Returns the title and the entries of each list of firings that is not empty.
+    /// Returns the lists of alert firings that the report shows, each with its title: the differences from
+    /// Alertmanager, the notifications that were not compared, and Alertmanager's repeats for ended alerts. Empty lists
+    /// are left out.
     #[must_use]
     pub fn lists(&self) -> Vec<(&'static str, &[Difference])> {
         let all = [
@@ -172,7 +189,8 @@ impl Comparison {
         all.into_iter().filter(|(_, list)| !list.is_empty()).collect()
     }
 
-    /// Returns the notes that the report shows beside the numbers: rough counts, failed templates, and omitted entries.
+    /// Returns the footnotes of the comparison. They give the notification totals for the time without Alertmanager's
+    /// notification log, the templates that failed, and the number of entries that did not fit into the lists.
     #[must_use]
     pub fn remarks(&self, options: &ReportOptions) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.rough.as_ref().map(rough_text));

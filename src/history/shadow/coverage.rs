@@ -1,35 +1,40 @@
-//! Works out from a shadow's readings of Alertmanager in which parts of a period it could not compare, and whether the
-//! two configurations were the same. Does no I/O.
+//! Finds the gaps in the comparison of Carillon with Alertmanager: the times at which this node was not running, or
+//! could not follow Alertmanager's state. Also finds out whether their configurations differed. Does no I/O.
 
 use super::record::{ConfigMatch, Reading};
 use crate::{base::clock::Time, history::merged::report::ReportOptions};
 
 const GAPS_MAX: usize = 10;
-/// The text for a gap in which the shadow was not running. After each start, the shadow only notes which alerts are
-/// already firing, and counts no notification from before.
+/// The report's explanation for a time in which the shadow, the node that compares itself with Alertmanager, was not
+/// running. After a start, the shadow does not count notifications that were sent before it.
 const DID_NOT_RUN: &str =
     "the shadow did not run. Firings that began or were first notified then are not compared, and may be in no column";
 
-/// A period in which the shadow could not follow Alertmanager reliably.
+/// A period in which Carillon's notifications could not be compared with Alertmanager's, because this node was not
+/// running or could not follow Alertmanager's state.
 pub(super) struct Gap {
     pub from: Time,
     pub until: Time,
-    /// Why the shadow could not compare, or `None` if it was not running.
+    /// The problem that prevented the comparison with Alertmanager during this gap, as a text for users. `None` if the
+    /// reason is that this node was not running.
     pub trouble: Option<String>,
 }
 
-/// How well the shadow's readings cover the period from `since` to `until`.
+/// Says for which parts of a report's period, from `since` to `until`, Carillon's notifications could be compared with
+/// Alertmanager's, and whether their configurations were the same.
 pub(super) struct Coverage {
     pub since: Time,
     pub until: Time,
-    /// All gaps in the readings, including those outside the period.
+    /// The periods in which no comparison with Alertmanager was possible, oldest first. Some may lie outside the
+    /// report's period.
     pub gaps: Vec<Gap>,
     began: Time,
-    /// Whether some part of the period lies outside all gaps.
+    /// Whether the comparison with Alertmanager worked during at least a part of the report's period.
     pub has_compared: bool,
-    /// The last known result of comparing the two configurations within the period.
+    /// Whether Carillon's configuration matched Alertmanager's at the last check within the report's period.
     configurations: ConfigMatch,
-    /// The names of the parts in which the configurations last differed, and the time until which they differed.
+    /// The most recent mismatch between Carillon's and Alertmanager's configurations: the names of the parts that
+    /// differed, and the time until which they did. `None` if no mismatch was seen in the report's period.
     differed: Option<(String, Time)>,
 }
 
@@ -83,7 +88,8 @@ impl Coverage {
         (self.since..=self.until).contains(&at)
     }
 
-    /// Returns a sentence for the report's headline if the configurations differed, or could not be compared.
+    /// Returns a warning for the report's headline if Carillon's configuration differed from Alertmanager's, or if that
+    /// could not be checked.
     pub fn configurations_text(&self, options: &ReportOptions) -> Option<String> {
         match (&self.configurations, &self.differed) {
             (ConfigMatch::Different(parts), _) => Some(format!("The two configurations differ in their {parts}.")),

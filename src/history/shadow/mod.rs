@@ -1,9 +1,10 @@
-//! Stores and evaluates what a shadow has seen: each firing, and when Alertmanager and Carillon first notified it.
+//! Stores when Alertmanager and Carillon first notified each firing of an alert, and compares the two for a report.
+//! This runs on a *shadow*: a node that follows a running Alertmanager and only pretends to notify
+//! (docs/developing/shadow-comparison.md).
 //!
-//! A *shadow* is a node that reads an Alertmanager and only pretends to notify (docs/developing/shadow-comparison.md).
-//! Its `record` is a file of JSON lines for each hour, or several files during an alert storm. For a report, `coverage`
-//! finds the *gaps* in which the shadow could not compare, `verdict` judges each firing, and `tallying` sums up the
-//! verdicts in a `comparison`.
+//! The data is stored as JSON lines (`record`), in one file per hour, or in several during an alert storm. `coverage`
+//! finds the periods in which no comparison was possible, `verdict` judges each firing, and `tallying` sums up the
+//! verdicts for the report (`comparison`).
 
 mod comparison;
 mod coverage;
@@ -35,38 +36,44 @@ use crate::base::{
 };
 
 const DIRECTORY: &str = "firings";
-/// The name of the file that holds the URL of the Alertmanager that the shadow reads.
+/// The name of the file that remembers the URL of the Alertmanager with which this node compares itself.
 const SOURCE: &str = "source";
-/// The size in bytes at which the next file is begun. It is small, because a file is read into memory whole.
+/// The size in bytes at which a file of comparison data is full, and the next one is begun. It is small, because each
+/// file is read into memory whole.
 const FILE_BYTES: u64 = 1 << 20;
 const READING_PREFIX: &[u8] = b"{\"reading\"";
 
-/// The current state of a shadow, which every page of the web UI shows in a banner.
+/// The current problems of a shadow, a node that follows a running Alertmanager and only pretends to notify. Every page
+/// of the web UI shows them in a banner.
 #[derive(Clone, Default)]
 pub struct ShadowStatus {
-    /// Why notifications are not being compared, or `None` if they are.
+    /// Why Carillon's notifications cannot be compared with Alertmanager's at present. `None` while the comparison
+    /// works.
     pub trouble: Option<String>,
-    /// Whether Alertmanager's alerts cannot be read, so that the shadow's copy is out of date.
+    /// Whether this node cannot read the alerts of the Alertmanager that it follows, so that its copy is out of date.
     pub is_out_of_date: bool,
-    /// Whether the shadow uses credentials for Alertmanager, but requires no login from its own users.
+    /// Whether this node logs in to the Alertmanager that it follows, but shows that Alertmanager's data to its own
+    /// users without a login.
     pub lacks_login: bool,
 }
 
-/// A shadow's record of firings on disk, and its current status.
+/// The on-disk log of a shadow, a node that follows a running Alertmanager and only pretends to notify. It stores when
+/// each of the two notified each alert, for the report that compares them. It also holds the shadow's status.
 pub struct ShadowLog {
-    /// Alertmanager's URL, without a password.
+    /// The URL of the Alertmanager with which this node compares itself (`--shadow.of`), without a password.
     pub of: String,
     pub status: Mutex<ShadowStatus>,
     pub disk: Arc<dyn Disk>,
     pub limits: DecisionsConfig,
 }
 
-/// Returns the prefix of the names of the files for the hour that contains `at`.
+/// Formats the date and hour of `at`, as in `2025-12-26T09`. The names of that hour's data files begin with this text.
 fn hour_of(at: Time) -> String {
     at.format("%Y-%m-%dT%H").to_string()
 }
 
-/// Returns the name of the file to append to at the time `now`. `files` has the existing names and sizes, sorted.
+/// Returns the name of the data file to append to: the last file of the current hour, or a new one if that is full or
+/// missing. `files` has the names and sizes of the existing files, sorted.
 fn current_file(files: &[(String, u64)], now: Time) -> String {
     let hour = hour_of(now);
     let Some((name, size)) = files.iter().rfind(|(name, _)| name.starts_with(&hour)) else {
@@ -81,8 +88,8 @@ fn current_file(files: &[(String, u64)], now: Time) -> String {
 }
 
 impl ShadowLog {
-    /// Whether a shadow with its data on `disk` has read the Alertmanager at `url` before. Release 0.4.0 did not store
-    /// the URL, so any record without a URL counts.
+    /// Whether the data on `disk` comes from an earlier comparison with the Alertmanager at `url`. Release 0.4.0 did
+    /// not store the URL, so comparison data without a URL matches any `url`.
     #[must_use]
     pub fn has_read(disk: &dyn Disk, url: &str) -> bool {
         match disk.read(SOURCE) {
@@ -91,7 +98,8 @@ impl ShadowLog {
         }
     }
 
-    /// Stores Alertmanager's URL on the disk, for [`ShadowLog::has_read`].
+    /// Stores the URL of the Alertmanager that this node follows, so that [`ShadowLog::has_read`] recognizes it after a
+    /// restart.
     ///
     /// # Errors
     /// Fails if the file cannot be written.
@@ -99,7 +107,8 @@ impl ShadowLog {
         self.disk.replace(SOURCE, &mut |out| out.write_all(self.of.as_bytes())).map(drop)
     }
 
-    /// Appends `lines` to the record, and removes the oldest files if they exceed the size or age limit.
+    /// Appends `lines` to the current hour's file of comparison data. Then removes the oldest files if the data exceeds
+    /// its size or age limit.
     ///
     /// # Errors
     /// Fails if a file cannot be listed, written or removed.
@@ -125,14 +134,15 @@ impl ShadowLog {
         Ok(())
     }
 
-    /// Returns the names and sizes of the record's files, oldest first.
+    /// Returns the names and sizes of the files with comparison data, oldest first.
     fn files(&self) -> io::Result<Vec<(String, u64)>> {
         let mut files = self.disk.list(DIRECTORY)?;
         files.sort_unstable();
         Ok(files)
     }
 
-    /// Compares both programs' notifications of the firings that match `query` and began in its period.
+    /// Reads the stored data and compares Carillon's notifications with Alertmanager's. It covers the alert firings
+    /// that match `query` and began in the query's period.
     #[must_use]
     pub fn compare(&self, query: &Query, options: &ReportOptions, now: Time) -> Comparison {
         let comparison = blocking::run(|| self.compare_files(query, options, now));
@@ -158,8 +168,9 @@ impl ShadowLog {
         comparison
     }
 
-    /// Returns the [`Reading`] lines of the file `name` if `wants_readings`, and otherwise its other lines. Sets
-    /// `is_damaged` if the file or one of these lines cannot be read.
+    /// Parses the JSON lines of the data file `name`. With `wants_readings`, returns only the results of polling
+    /// Alertmanager ([`Reading`]), and otherwise all other lines. Sets `is_damaged` if the file or a wanted line is
+    /// unreadable.
     fn read_lines(&self, name: &str, wants_readings: bool, is_damaged: &Cell<bool>) -> Vec<Line> {
         let Ok(file) = self.disk.read(&format!("{DIRECTORY}/{name}")) else {
             is_damaged.set(true);

@@ -1,6 +1,7 @@
-//! The JSON lines that a shadow writes to its record. Fields with a default are missing in lines from older releases.
+//! The JSON lines in which a shadow stores its observations. A shadow is a node that polls a running Alertmanager and
+//! only pretends to notify, so that their notifications can be compared.
 //!
-//! A *reading* is one poll of Alertmanager's state. "Both programs" are Alertmanager and Carillon.
+//! Fields with a serde default may be missing in lines from older releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::clock::Time;
 
-/// The delay that a timer is allowed on a busy machine.
+/// How long after its deadline a notification still counts as on time, because timers fire late on a busy machine.
 pub const TIMER_MARGIN: TimeDelta = TimeDelta::seconds(2);
 
 #[derive(Serialize, Deserialize)]
@@ -22,13 +23,16 @@ pub enum Line {
     Counts(Counts),
 }
 
-/// The result of one poll of Alertmanager: whether the shadow could compare, from `at` until the next `Reading`.
+/// The result of one poll of Alertmanager. It says whether Carillon's notifications could be compared with
+/// Alertmanager's, from `at` until the next stored poll.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Reading {
     pub at: Time,
-    /// Whether this is the first reading since the shadow started.
+    /// Whether this is the first stored poll of Alertmanager since this node started. If so, the time since the
+    /// previous poll counts as downtime.
     pub is_first: bool,
-    /// Why the shadow cannot compare during this time, or `None` if it can.
+    /// The problem that prevents the comparison with Alertmanager from this poll until the next, as a text for users.
+    /// `None` if there is no problem.
     pub trouble: Option<String>,
     #[serde(default)]
     pub configurations: ConfigMatch,
@@ -42,69 +46,77 @@ pub enum ConfigMatch {
     NotRead,
     Unreadable,
     Same,
-    /// The configurations differ. The text names the parts in which they do.
+    /// Carillon's configuration differs from Alertmanager's. The string names the parts that differ.
     Different(String),
 }
 
-/// One firing of an alert, that is, a period in which Alertmanager lists the alert. The line is written again whenever
-/// it changes, and the last version counts.
+/// One firing of an alert, that is, an unbroken period in which Alertmanager's API lists the alert. Each change is
+/// appended to the file as a new JSON line, and only the last line of a firing counts.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct SeenFiring {
     pub labels: BTreeMap<String, String>,
-    /// When the shadow first saw the firing.
+    /// When this node first saw the alert in Alertmanager's list, which begins this firing.
     pub from: Time,
     pub until: Option<Time>,
-    /// Since when Alertmanager has listed the alert as not suppressed. `None` if it is suppressed or has ended.
+    /// The time since which Alertmanager has listed the alert as active, that is, not suppressed. `None` while the
+    /// alert is suppressed, and after it has ended.
     pub active_since: Option<Time>,
-    /// The length in seconds of the longest earlier period in which the alert was not suppressed.
+    /// The longest time in seconds for which Alertmanager listed the alert as active (not suppressed) without a break.
+    /// A period that is still going on is not included.
     pub active_seconds: i64,
-    /// Whether the firing began before the shadow started.
+    /// Whether the alert was already firing when this node began to poll Alertmanager. Its first notification may then
+    /// be unknown, so it is not compared.
     #[serde(default)]
     pub is_old: bool,
     pub receivers: BTreeMap<String, Notices>,
 }
 
-/// The notifications that both programs sent to one receiver about one firing. The maps are by integration name.
+/// When Alertmanager and Carillon notified one receiver of one alert firing, and what may explain a difference between
+/// them. The maps are keyed by integration name.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Notices {
-    /// The longest wait for a flush on the receiver's fastest route, plus the shadow's lag, in seconds.
+    /// The longest time in seconds that the alert may have to wait for a flush to this receiver. Of several routes, the
+    /// fastest counts. It includes the delay with which this node sees Alertmanager's state.
     pub flush_seconds: i64,
-    /// When Alertmanager first notified each integration. `carillon` has the same for Carillon.
+    /// When Alertmanager first sent a notification of this alert firing, by integration name.
     pub alertmanager: BTreeMap<String, Time>,
     pub carillon: BTreeMap<String, Time>,
     #[serde(default)]
     pub timing: Option<Timing>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, Cause>,
-    /// The deliberate difference that applies to each integration. It is not part of `causes`, because older releases
-    /// would reject a line with a cause that they do not know.
+    /// By integration name, the intended difference from Alertmanager that caused or prevented a notification. It is
+    /// kept apart from `causes`, because older releases would reject a line with an unknown cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub deliberate: BTreeMap<String, Deliberate>,
-    /// When Alertmanager first notified each integration of the firing again after the firing had ended.
+    /// When Alertmanager first repeated its "firing" notification although the alert had already ended, by integration
+    /// name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stale_repeats: BTreeMap<String, Time>,
-    /// The integrations for which Alertmanager may have taken this firing for a continuation of the previous one,
-    /// because the pause between them was short. `continued_by_carillon` has the same for Carillon.
+    /// The integrations that Alertmanager may rightly not notify again, because the alert fired again so soon that no
+    /// flush need have seen it resolved.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_alertmanager: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_carillon: BTreeSet<String>,
 }
 
-/// When a firing's first notification is due, according to the timers of Alertmanager's configuration.
+/// The deadlines for the first notification of a firing alert, according to the timers in Alertmanager's configuration.
+/// They decide whether a notification counts as late or missed.
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct Timing {
-    /// The maximum number of seconds by which the shadow may be behind Alertmanager.
+    /// The maximum delay in seconds with which this node sees a change in the Alertmanager that it polls.
     pub lag_seconds: i64,
-    /// The end of `group_wait` if the firing created a new group, and otherwise `None`.
+    /// When `group_wait` ends, if the alert created a new aggregation group. `None` if it joined an existing one.
     pub first_flush: Option<Time>,
-    /// The time of the first reading at which the alert had been unmuted for long enough that a flush must have had it.
+    /// The time by which the alert must have been notified: that of the first poll of Alertmanager at which it had been
+    /// unmuted for long enough to be flushed. `None` if that point was not reached.
     pub due: Option<Time>,
-    /// Whether at some reading the alert was routed to this receiver and not muted.
+    /// Whether any poll of Alertmanager found the alert routed to this receiver and not muted.
     pub was_unmuted: bool,
 }
 
-/// What kept one of the two programs from sending a notification that the other one sent.
+/// Why Carillon did not send a notification that Alertmanager sent, or the other way round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Cause {
@@ -115,12 +127,14 @@ pub enum Cause {
     Silence,
     LongerTimers,
     NoMessage,
-    /// Alertmanager's notification log still had an earlier firing of the alert. All other causes apply to Carillon.
+    /// Alertmanager did not notify, because its notification log still had an earlier firing of the alert. This is the
+    /// only variant that explains a missing notification by Alertmanager, not by Carillon.
     StillLogged,
 }
 
 impl Cause {
-    /// Whether the cause is independent of the timing of flushes, and of what the shadow knew about other alerts.
+    /// Whether this cause proves that Carillon would not have notified. A missing route or integration does. The other
+    /// causes depend on the timing of flushes, or on what this node knew about other alerts.
     #[must_use]
     pub fn is_certain(self) -> bool {
         matches!(self, Cause::NoRoute | Cause::NoIntegration)
@@ -151,7 +165,8 @@ pub enum Deliberate {
 }
 
 impl Deliberate {
-    /// Whether this difference makes Carillon send fewer notifications than Alertmanager. The others make it send more.
+    /// Whether this intended difference makes Carillon omit a notification that Alertmanager sends. If `false`, it
+    /// makes Carillon send an additional one.
     pub(super) fn holds_back(self) -> bool {
         matches!(self, Deliberate::AllSourcesInhibit | Deliberate::ExtendedAcknowledgement)
     }
@@ -178,8 +193,8 @@ impl Deliberate {
     }
 }
 
-/// Firings that Alertmanager notified, but that the shadow saw in none of its readings. Only their group and their
-/// number are known, because the notification log has no labels of alerts.
+/// Alerts that Alertmanager's notification log shows as notified, but that this node saw in none of its polls of
+/// Alertmanager. Only their group and their number are known, because that log has no labels of alerts.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Unseen {
     pub at: Time,
@@ -189,11 +204,12 @@ pub struct Unseen {
     pub count: usize,
 }
 
-/// Counts the messages of one integration in which Carillon would have replaced a failed template by a substitute text.
+/// Counts the messages of one integration for which a template failed in Carillon, so that Carillon would have sent a
+/// fallback text.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Fallback {
-    /// The time of the last such message. `fault` says what went wrong in it.
+    /// When a template of this integration last failed, so that a fallback text was needed.
     pub at: Time,
     pub fault: String,
     pub receiver: String,
@@ -201,8 +217,8 @@ pub struct Fallback {
     pub count: usize,
 }
 
-/// The numbers of notifications that both programs sent since the previous reading, by type of integration. This line
-/// is written only while Alertmanager's notification log cannot be read.
+/// How many notifications Alertmanager and Carillon each sent since the previous poll of Alertmanager, by type of
+/// integration. These totals are stored only while Alertmanager's notification log cannot be read.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Counts {
     pub at: Time,

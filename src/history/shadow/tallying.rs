@@ -1,4 +1,5 @@
-//! Builds a [`Comparison`] from the lines of a shadow's record. Does no I/O.
+//! Sums up the stored observations of Alertmanager's and Carillon's notifications into a [`Comparison`]: counts for
+//! each receiver, and lists of the differences. Does no I/O.
 //!
 //! The lines are processed one at a time and not kept, because an alert storm leaves very many of them.
 
@@ -19,12 +20,12 @@ use crate::{
     history::{decision_log::Query, merged::report::ReportOptions},
 };
 
-/// The maximum number of entries in each list of a [`Comparison`].
+/// The maximum length of each list of alert firings in the report that compares Carillon with Alertmanager.
 const LISTED_MAX: usize = 1000;
 const STALE_REPEAT: &str = "the alert had ended, and Alertmanager had already notified this firing";
 
-/// The sort key of a listed firing, which puts the worst verdict first. All inconclusive verdicts rank equally, and
-/// among them a firing that only Alertmanager notified comes first.
+/// The sort key that puts the most serious differences from Alertmanager first, beginning with notifications that
+/// Carillon missed. Among the alerts that could not be compared, those that only Alertmanager notified come first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     verdict: Verdict,
@@ -40,7 +41,8 @@ impl Rank {
     }
 }
 
-/// A list of differences that keeps at most [`LISTED_MAX`] entries: the worst ones, and among equals the newest.
+/// A list of differences between Carillon's and Alertmanager's notifications, limited to [`LISTED_MAX`] entries. It
+/// keeps the most serious ones, and among equally serious ones the newest.
 #[derive(Default)]
 struct List {
     kept: BTreeMap<(Rank, Reverse<Time>, usize), Difference>,
@@ -71,8 +73,9 @@ struct Sums {
     rough: Option<BTreeMap<String, Sent>>,
 }
 
-/// Compares the firings in `lines` that match `query` and began in the period of `coverage`. `lines` must yield the
-/// newest line first, because only the last version of a firing counts.
+/// Compares Carillon's notifications with Alertmanager's, for the alert firings that match `query` and began in the
+/// period of `coverage`. `lines` are the stored observations. They must come newest first, because only the last line
+/// about a firing counts.
 pub(super) fn compare(
     lines: impl Iterator<Item = Line>,
     coverage: &Coverage,
@@ -117,8 +120,9 @@ pub(super) fn compare(
 }
 
 impl Sums {
-    /// Counts `firing` once for each of its receivers, with the worst verdict among the receiver's integrations. Of
-    /// integrations with equal verdicts, the one that Alertmanager notified first is listed.
+    /// Adds `firing` to the counts of each of its receivers, and lists it if Carillon and Alertmanager differed. A
+    /// receiver with several integrations counts once, with its worst result. In a tie, the integration that
+    /// Alertmanager notified first is listed.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
             let named = |integration: &str| Difference {
@@ -156,8 +160,8 @@ impl Sums {
         }
     }
 
-    /// Counts and lists the firing if Alertmanager notified it again after its end. As in the other counts, a firing
-    /// counts once for each receiver.
+    /// Counts and lists an alert for which Alertmanager repeated its "firing" notification after the alert had ended.
+    /// It counts once per receiver. `named` builds the list entry from an integration's name.
     fn add_stale_repeat(&mut self, notices: &Notices, named: impl Fn(&str) -> Difference) {
         let Some((integration, &at)) = notices.stale_repeats.first_key_value() else { return };
         let one = Difference { alertmanager: Some(at), reason: Some(STALE_REPEAT.to_owned()), ..named(integration) };

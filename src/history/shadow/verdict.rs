@@ -1,7 +1,8 @@
-//! Judges whether both programs notified one integration of one firing alike. Does no I/O.
+//! Judges whether Carillon notified an alert as Alertmanager did: at about the same time, late, early or not at all.
+//! Each verdict is about one firing of the alert and one integration. Does no I/O.
 //!
-//! Carillon is blamed only if a notification was due by Alertmanager's own timers, or if the cause is known. Any other
-//! difference may come from when the flushes happened to fall, as it would between two Alertmanagers.
+//! A notification counts as missed or late only if it was due by Alertmanager's own timers, or if the cause is known.
+//! Any other difference may come from when the flushes happened to fall, as it would between two Alertmanagers.
 
 use chrono::TimeDelta;
 
@@ -11,8 +12,9 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// The maximum time between two notifications that count as the same during a gap in the readings. This is the shadow's
-/// usual lag. The recorded lag may be far longer, because failed readings slow the shadow down.
+/// How far apart Alertmanager's and Carillon's notifications may be and still count as the same, if polling
+/// Alertmanager was disturbed at the time. It is the usual delay of polling. The measured delay is not used, because
+/// failed polls may make it far longer.
 const APART_IN_GAP_MAX: TimeDelta = TimeDelta::seconds(4);
 
 /// How Carillon's notification of a firing compares with Alertmanager's. The variants are ordered from worst to best.
@@ -26,7 +28,7 @@ pub(super) enum Verdict {
     Same,
 }
 
-/// Why the notifications of a firing could not be compared.
+/// Why it cannot be decided whether Carillon notified an alert as Alertmanager did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Inconclusive {
     Gap,
@@ -50,7 +52,8 @@ impl Inconclusive {
     }
 }
 
-/// One firing at one integration, to be judged. "Theirs" and "they" mean Alertmanager, "ours" and "we" mean Carillon.
+/// The facts needed to judge whether Carillon notified one integration of one alert firing as Alertmanager did. In the
+/// methods' names, "theirs" and "they" mean Alertmanager, and "ours" and "we" mean Carillon.
 pub(super) struct Case<'a> {
     pub firing: &'a SeenFiring,
     pub notices: &'a Notices,
@@ -59,7 +62,7 @@ pub(super) struct Case<'a> {
     pub now: Time,
 }
 
-/// Returns `at` plus `seconds`, or the maximum time on overflow. The number comes from a file, and may have any value.
+/// Returns `at` plus `seconds`, or the maximum time on overflow. `seconds` is read from a file, and may have any value.
 fn after(at: Time, seconds: i64) -> Time {
     TimeDelta::try_seconds(seconds).and_then(|span| at.checked_add_signed(span)).unwrap_or(Time::MAX_UTC)
 }
@@ -81,7 +84,8 @@ impl Case<'_> {
         self.notices.causes.get(self.integration).copied()
     }
 
-    /// Returns the deliberate difference from Alertmanager that explains `verdict`, if one was recorded.
+    /// Returns the intended difference from Alertmanager that explains why Carillon's notification was missing, late,
+    /// early or extra, as `verdict` says. `None` if no such explanation was recorded.
     pub fn deliberate(&self, verdict: Verdict) -> Option<Deliberate> {
         let noted = self.notices.deliberate.get(self.integration).copied();
         match verdict {
@@ -91,8 +95,8 @@ impl Case<'_> {
         }
     }
 
-    /// Compares the first notifications of the two programs. Returns `None` if neither has notified, or if only
-    /// Carillon has and its notification may merely repeat an earlier one.
+    /// Compares Carillon's first notification of the alert with Alertmanager's. Returns `None` if neither has notified,
+    /// or if only Carillon has and that may be a mere repeat of an earlier notification.
     pub fn verdict(&self) -> Option<Verdict> {
         let is_reminder = self.firing.is_old || (self.we_continue() && self.they_continue());
 
@@ -113,9 +117,9 @@ impl Case<'_> {
         })
     }
 
-    /// Whether the two notifications are more than [`APART_IN_GAP_MAX`] apart, with a gap in the readings before the
-    /// later one. In a gap it is not known when a notification was due, or whether the shadow's copy of the alert still
-    /// fired.
+    /// Whether Alertmanager (`theirs`) and Carillon (`ours`) notified more than [`APART_IN_GAP_MAX`] apart, and polling
+    /// Alertmanager was disturbed before the later notification. It is then unknown when the notification was due, or
+    /// whether this node's copy of the alert still fired.
     fn are_apart_in_gap(&self, theirs: Time, ours: Time) -> bool {
         (ours - theirs).abs() > APART_IN_GAP_MAX && self.has_gap_until(ours.max(theirs))
     }
@@ -138,7 +142,8 @@ impl Case<'_> {
         due_at.min(next_flush).max(noticed)
     }
 
-    /// Returns the verdict when Carillon notified late or not at all: `blame`, unless the case is inconclusive.
+    /// Judges a notification that Alertmanager sent at `theirs`, and Carillon late or never. Returns `blame`, the
+    /// verdict "late" or "missed", unless there is too little evidence for it.
     fn carillon_behind(&self, theirs: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let noticed = after(theirs, timing.lag_seconds);
@@ -167,7 +172,8 @@ impl Case<'_> {
         }
     }
 
-    /// Returns the verdict when Alertmanager notified late or not at all: `blame`, unless the case is inconclusive.
+    /// Judges a notification that Carillon sent at `ours`, and Alertmanager late or never. Returns `blame`, the verdict
+    /// "early" or "only Carillon", unless there is too little evidence for it.
     fn alertmanager_behind(&self, ours: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let decided = self.flush_after(ours);
@@ -186,7 +192,8 @@ impl Case<'_> {
         }
     }
 
-    /// Returns the recorded timing. Release 0.4.0 recorded none, so its firings are allowed the full wait for a flush.
+    /// Returns the stored deadlines for the alert's first notification. Data from release 0.4.0 has none, so they are
+    /// then derived from the longest possible wait for a flush.
     fn timing(&self) -> Timing {
         self.notices.timing.unwrap_or_else(|| Timing {
             lag_seconds: self.notices.flush_seconds,

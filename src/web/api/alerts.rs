@@ -1,4 +1,5 @@
-//! `GET /alerts`, and the JSON form of an alert.
+//! Handles `GET /alerts`, which lists the current alerts that pass the query's filters. Also writes the JSON of one
+//! alert.
 
 use std::sync::Arc;
 
@@ -100,8 +101,8 @@ pub(super) fn prefetch_listed<'a>(silences: &Silences, entries: impl Iterator<It
     silences.prefetch(entries.map(Entry::fingerprint));
 }
 
-/// Returns whether the alert's labels pass `filter` and its receivers pass `wanted`. This does not lock the alert,
-/// because its labels never change.
+/// Whether an alert's labels pass `filter`, and its receivers pass the receiver filter `wanted`. Its state is not
+/// checked here. This does not lock the alert, because its labels never change.
 fn may_be_listed(
     dispatcher: &Dispatcher,
     fingerprint: Fingerprint,
@@ -116,8 +117,8 @@ fn may_be_listed(
         })
 }
 
-/// Returns whether `alert` ended before `now`, in which case it is not listed. At the exact time of its end it still
-/// is.
+/// Whether `alert` ended before `now`, so that the API no longer lists it. An alert that ends exactly at `now` is still
+/// listed.
 pub(super) fn has_ended(alert: &Alert, now: Time) -> bool {
     alert.ends_at.is_some_and(|end| end < now)
 }

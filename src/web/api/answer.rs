@@ -63,8 +63,8 @@ impl Body {
         }
     }
 
-    /// Returns whether the body is generated in chunks while it is sent. Sending such a body counts as part of the
-    /// request, unlike sending a stream of events.
+    /// Whether the body is generated in chunks while it is sent, like a long list. The time to send such a body counts
+    /// towards the request's duration, which is not so for a stream of events.
     #[must_use]
     pub fn is_generated(&self) -> bool {
         matches!(self.content, Content::Chunks(_))

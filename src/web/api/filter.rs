@@ -47,8 +47,8 @@ impl AlertFilter {
         !self.matchers.is_empty()
     }
 
-    /// Narrows the filter to alerts that all have the labels `common`, such as those of one group. Matchers on these
-    /// labels are evaluated once here, not for each alert.
+    /// Returns which alerts pass the label matchers, among alerts that share the labels `common`, such as those of one
+    /// group: all, none, or those that pass a test. Matchers on the shared labels are evaluated only once.
     pub fn among<'a>(&'a self, common: &Labels) -> Selection<impl Fn(&Labels) -> bool + use<'a>> {
         let mut open = Vec::new();
         for matcher in &self.matchers {
@@ -124,8 +124,8 @@ pub(super) struct WantedReceivers {
 }
 
 impl WantedReceivers {
-    /// Returns whether an alert that goes to `receivers` passes the filter. One receiver must match by name and one by
-    /// labels. As in Alertmanager, they need not be the same.
+    /// Whether an alert that is routed to `receivers` passes the filter. Some receiver must match the name filter, and
+    /// some receiver the label filter. As in Alertmanager, these may be two different receivers.
     pub fn any_of<'a>(&self, receivers: impl Iterator<Item = &'a str> + Clone) -> bool {
         let any = |wanted: &[Arc<str>]| receivers.clone().any(|name| wanted.iter().any(|w| **w == *name));
         any(&self.by_name) && any(&self.by_labels)

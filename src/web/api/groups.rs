@@ -47,7 +47,8 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     Ok(stream(writer, GroupsWriter::step))
 }
 
-/// The receivers to show with each alert: the sorted receivers of all listed groups that contain the alert.
+/// Says which receivers the response lists for each alert. As an alert may be in several groups, these are the sorted
+/// receivers of all groups in the response that contain it.
 enum Receivers {
     /// No alert is in several groups, so each alert shows the receiver of its own group.
     OwnGroup,
@@ -149,8 +150,8 @@ impl GroupsWriter {
     }
 }
 
-/// Writes the fields of a group that follow its alerts, unless no alert was written. As in Alertmanager, strings are
-/// escaped for HTML in alerts but not in these fields.
+/// Finishes a group's JSON object: closes its array of alerts, and writes its labels and receiver. Does nothing if no
+/// alert of the group was written. As in Alertmanager, these fields are not escaped for HTML, unlike the alerts.
 fn close(out: &mut Vec<u8>, open: &OpenGroup, now: Time) {
     if !open.wrote_alert {
         return;

@@ -1,4 +1,4 @@
-//! `POST /alerts`.
+//! Handles `POST /alerts`: validates the posted alerts, counts them, and passes the valid ones to the pipeline.
 
 use std::{
     sync::{
@@ -28,7 +28,7 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// The counters and timestamps that each post updates. The metric series are looked up once, at start.
+/// The counters and timestamps that each `POST /alerts` updates. The metric series are looked up once, at start.
 struct Counters {
     firing: IntCounter,
     resolved: IntCounter,
@@ -133,8 +133,8 @@ impl Ingest {
         Ok(self.accepted(warning, now))
     }
 
-    /// Returns the 200 response to valid alerts, with a `Warning` header for `warning` and one if the disk cannot be
-    /// written.
+    /// Returns the 200 response for accepted alerts. It has a `Warning` header with the text `warning`, if given, and
+    /// another one if alerts cannot be written to the disk at present.
     fn accepted(&self, warning: Option<String>, now: Time) -> Answer {
         let mut answer = answer::ok();
         if let Some(warning) = warning {
@@ -151,8 +151,8 @@ impl Ingest {
         answer
     }
 
-    /// Imports the alerts in `list` that this node lacks, and returns their number. See
-    /// [`super::Api::take_unknown_alerts`].
+    /// Imports from `list`, another server's response to `GET /alerts`, the alerts that this node does not have. They
+    /// count as posted at `read_at`. Returns the number of imported alerts.
     pub fn take_unknown(&self, list: &str, read_at: Time) -> usize {
         let mut count = 0;
         let is_new = |posted: &Posted<'_>| {
@@ -178,7 +178,8 @@ impl Ingest {
         if at == 0 { None } else { Time::from_timestamp_millis(at) }
     }
 
-    /// Returns the valid alerts, adds the errors of the others to `errors`, and counts both.
+    /// Fills in defaults for the parsed alerts in `drafts`, and returns the valid ones. Adds the errors of the others
+    /// to `errors`, and updates the metrics for received and invalid alerts.
     fn validate<'a>(
         &self,
         drafts: Vec<alerts_body::Draft<'a>>,

@@ -8,7 +8,7 @@ use chrono::{Datelike as _, Timelike as _};
 pub(super) use crate::go::json::{push_text as push_html_safe, push_text_keeping_html as push_string};
 use crate::{alert::Labels, base::clock::Time};
 
-/// Writes a label set as an object; `push` writes the strings.
+/// Writes a label set as a JSON object. The function `push` quotes and escapes each string.
 pub(super) fn push_labels(out: &mut Vec<u8>, labels: &Labels, push: fn(&mut Vec<u8>, &str)) {
     push_object(out, labels.iter(), push);
 }

@@ -5,7 +5,8 @@ use http::StatusCode;
 
 use super::answer::{Answer, Body, json_body};
 
-/// The size at which a chunk is sent. Shorter lists are sent whole, with a `Content-Length`.
+/// The size in bytes at which a chunk of a long JSON array is sent. A shorter array is sent whole, with a
+/// `Content-Length`.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// An iterator over the chunks of a JSON array. `step` writes the array's content into a buffer until it returns

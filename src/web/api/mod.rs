@@ -87,7 +87,8 @@ pub struct Handles {
     /// The maximum size of a request body, from `--web.max-request-size`.
     pub body_bytes_max: usize,
     pub decisions: Reader,
-    /// The record that compares this node with the Alertmanager named by `--shadow.of`. `None` without that flag.
+    /// The log that compares this node's notifications with those of the Alertmanager named by `--shadow.of`. `None`
+    /// without that flag.
     pub shadow: Option<Arc<ShadowLog>>,
     pub events: Events,
     pub tracer: Tracer,
@@ -200,8 +201,8 @@ impl<'p> Endpoint<'p> {
     }
 }
 
-/// Returns the permission that a request requires. `None` if `path` is unknown, or if it is read-only and `method`
-/// would change something.
+/// Returns the permission that an API request requires. Returns `None` if `path` is unknown, or if `method` is a write
+/// and the endpoint can only be read.
 #[must_use]
 pub fn need(method: &Method, path: &str) -> Option<Need> {
     Some(match Endpoint::of(path)? {
@@ -248,7 +249,8 @@ impl Api {
         })
     }
 
-    /// Enables receiver tests. Later calls have no effect.
+    /// Enables the endpoint that sends a test notification through a receiver. `tests` has the function that sends it.
+    /// Later calls have no effect.
     pub fn enable_receiver_tests(&self, tests: ReceiverTests) {
         let _ = self.receiver_tests.set(tests);
     }
@@ -259,7 +261,8 @@ impl Api {
         self.receiver_tests.get().filter(|tests| tests.open || is_authenticated).map(|tests| &tests.run)
     }
 
-    /// Sets the function that collects the nodes' reachability reports. Later calls have no effect.
+    /// Sets the function that asks each node which peers it can reach, for `GET /carillon/reachability`. Later calls
+    /// have no effect.
     pub fn set_reachability_source(&self, source: ReachabilitySource) {
         let _ = self.reachability.set(source);
     }

@@ -48,8 +48,8 @@ pub struct TestAttempt {
     /// The number of this attempt for its integration, from 1.
     pub attempt: usize,
     pub outcome: TestOutcome,
-    /// Details of the outcome: the error, the reason for skipping, how the sent message was degraded, or the request of
-    /// a dry run.
+    /// Details on how the test attempt went: the error, the reason for skipping it, a flaw in the sent message such as
+    /// a failed template, or the request that a dry run would have sent.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
     pub seconds: f64,
@@ -80,7 +80,7 @@ pub type TestFuture = Pin<Box<dyn Future<Output = Result<TestReport, TestError>>
 /// A function that sends a test notification through the receiver with the given name.
 pub type TestReceiver = Arc<dyn Fn(String, TestRequest) -> TestFuture + Send + Sync>;
 
-/// The function that runs receiver tests, which `app` provides, and who may call it.
+/// The function that sends a test notification through a receiver, and whether anonymous clients may use it.
 pub struct ReceiverTests {
     /// Whether anonymous clients may run tests too (`--web.enable-receiver-test`).
     pub open: bool,
@@ -90,7 +90,7 @@ pub struct ReceiverTests {
 /// The time limit for all attempts of a test together. It is short because a person waits for the response.
 pub const TEST_TIME_MAX: Duration = Duration::from_secs(25);
 
-/// Logs who asks for a test, and runs it.
+/// Logs that `user` asked for a test notification through `receiver`, and calls `tester` to send it.
 pub fn run_test(tester: &TestReceiver, user: &User, receiver: String, request: TestRequest) -> TestFuture {
     tracing::info!(user = user.name, receiver, dry_run = request.dry_run, "Receiver test requested");
     tester(receiver, request)

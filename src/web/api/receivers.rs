@@ -1,4 +1,5 @@
-//! `GET /receivers`.
+//! Handles `GET /receivers`, which lists the names and labels of the configured receivers, optionally filtered by
+//! label.
 
 use std::sync::Arc;
 

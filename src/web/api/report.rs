@@ -67,8 +67,8 @@ enum Field {
     Rows(#[serde(serialize_with = "one_by_one")] Vec<Row>),
 }
 
-/// Returns the fields of `report`, sorted by key. The rows are converted only while they are serialized, because as one
-/// [`Value`] they would take ten times their size.
+/// Returns the top-level JSON fields of `report`, sorted by key. The report's table rows are converted to JSON only
+/// while they are serialized, because as one [`Value`] they would take ten times their size.
 fn fields(mut report: Report) -> BTreeMap<String, Field> {
     let tables = [("receivers", &mut report.receivers), ("subjects", &mut report.subjects)];
     let mut fields = BTreeMap::from(tables.map(|(name, rows)| (name.to_owned(), Field::Rows(std::mem::take(rows)))));

@@ -1,4 +1,5 @@
-//! Responses whose JSON comes from `Serialize`. Their strings and times look like those of the other routes.
+//! Builds the JSON responses that use serde rather than hand-written JSON. Strings and times are formatted as in the
+//! rest of the API, that is, as Go formats them.
 
 use std::io::{self, Write};
 
@@ -28,8 +29,8 @@ pub(super) fn answer(value: &impl Serialize) -> Answer {
     answer_in(value, Bytes::from)
 }
 
-/// Like [`answer`], but `keep` turns the JSON into the body's bytes. The caller can thus tie a permit to their
-/// lifetime.
+/// Returns a 200 response with `value` as JSON. The callback `keep` wraps the serialized JSON in `Bytes`, which lets
+/// the caller hold a semaphore permit until the body has been sent.
 pub(super) fn answer_in(value: &impl Serialize, keep: impl FnOnce(Vec<u8>) -> Bytes) -> Answer {
     let mut out = Vec::new();
     if let Err(error) = value.serialize(&mut serde_json::Serializer::with_formatter(&mut out, ApiFormat)) {

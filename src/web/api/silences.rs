@@ -1,4 +1,5 @@
-//! `GET` and `POST /silences`, `GET` and `DELETE /silence/{silenceID}`.
+//! The handlers that list, read, create, update and expire silences: `GET` and `POST /silences`, and `GET` and
+//! `DELETE /silence/{silenceID}`.
 
 use http::StatusCode;
 

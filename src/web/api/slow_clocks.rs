@@ -13,12 +13,13 @@ use crate::{
     go::url::Parts,
 };
 
-/// An alert is tracked only if it arrives more than this long after its `endsAt`.
+/// How long after its `endsAt` an alert must arrive to raise the suspicion that its sender's clock is behind.
 const LATE: TimeDelta = TimeDelta::minutes(1);
-/// The number of times that a past `endsAt` must advance before a warning is logged. Once is not enough, because two
-/// Prometheus servers resolve an alert one after the other.
+/// How often an alert's `endsAt` must move forward, while still in the past, before a warning says that its sender's
+/// clock is behind. Once is not enough, because two Prometheus servers resolve an alert one after the other.
 const ADVANCES_MIN: u8 = 2;
-/// The time after which tracking starts over. At most one warning is logged within it.
+/// How long alerts that arrive already ended are watched for signs of a slow sender's clock, before the watch starts
+/// over. At most one warning is logged in this time.
 const WINDOW: TimeDelta = TimeDelta::minutes(10);
 const WATCHED_MAX: usize = 1024;
 
@@ -29,7 +30,8 @@ pub(super) struct SlowClocks(Mutex<Window>);
 struct Window {
     since: Time,
     has_warned: bool,
-    /// The latest `endsAt` of each tracked alert and how often it has advanced, by fingerprint and `startsAt`.
+    /// For each alert that arrived after its end: its latest `endsAt`, and how often that has moved forward. The key is
+    /// the fingerprint and `startsAt`.
     ends: HashMap<(Fingerprint, Time), (Time, u8)>,
 }
 
@@ -47,8 +49,8 @@ impl SlowClocks {
         );
     }
 
-    /// Returns an alert of `batch` whose `endsAt` keeps advancing although it is in the past. `None` if there is no
-    /// such alert, or if the current window has already had a warning.
+    /// Returns an alert of `batch` whose `endsAt` keeps advancing although it is in the past, the sign of a slow clock.
+    /// `None` if there is no such alert, or if one was already returned within the last [`WINDOW`].
     fn find<'b, 'p>(&self, batch: &'b [Posted<'p>], now: Time) -> Option<&'b Posted<'p>> {
         let latest_end = now - LATE;
         let mut late = batch.iter().filter(|alert| alert.ends_at < latest_end).peekable();

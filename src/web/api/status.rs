@@ -18,7 +18,7 @@ use crate::{
     pipeline::dispatch::HeldEnds,
 };
 
-/// The current state of the cluster.
+/// This node's view of the cluster and its members, as `GET /status` and the web UI show it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterStatus {
     /// This node's name; `None` without a cluster.
@@ -39,7 +39,8 @@ pub struct ClusterStatus {
     pub setup: ClusterSetup,
 }
 
-/// This node's cluster settings, and what has come of them. Only the web UI shows them.
+/// This node's cluster settings, with the results of looking up peers' names and the counts of rejected traffic. Only
+/// the web UI shows them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSetup {
     /// The value of `--cluster.label`. Nodes with another label are rejected.

@@ -11,7 +11,7 @@ use http::{HeaderMap, header};
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 
-/// The maximum number of cached results, for successful and for failed logins each.
+/// The maximum number of cached password checks. Successful and failed logins each have a cache of this size.
 const RESULTS_MAX: usize = 100;
 
 /// The hash that is checked when the user does not exist, so that the check takes as long. It has cost 10 and no known

@@ -31,7 +31,8 @@ struct Failures {
     logged_minute: AtomicI64,
 }
 
-/// Whether a request is meant to post alerts, even if its prefix or its version is wrong.
+/// Whether a request looks like an attempt to post alerts, even if the route prefix or the API version in its path is
+/// wrong.
 pub(super) fn is_post_of_alerts(method: &Method, path: &str) -> bool {
     let mut parts = path.rsplit('/').filter(|part| !part.is_empty());
     method == Method::POST && parts.next() == Some("alerts") && parts.any(|part| part == "api")

@@ -8,7 +8,8 @@ use http::{
 const FRAMES: &str = "frame-ancestors";
 
 /// Adds the `configured` headers to a response, replacing those of the same name. A `Content-Security-Policy` is
-/// appended instead, since browsers apply both. A configured rule about framing replaces the response's own.
+/// appended instead, since browsers apply both. If `X-Frame-Options` or `frame-ancestors` is configured, the response's
+/// own restrictions on being shown in a frame are removed.
 pub(super) fn add_configured(headers: &mut HeaderMap, configured: &[(HeaderName, HeaderValue)]) {
     let is_about_frames = |(name, value): &(HeaderName, HeaderValue)| {
         name == X_FRAME_OPTIONS || String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase().contains(FRAMES)

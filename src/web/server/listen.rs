@@ -33,7 +33,7 @@ pub enum ListenError {
     Nothing,
 }
 
-/// Opens a socket for each of `texts`, in their order.
+/// Opens a listening socket for each `host:port` address in `texts`, in the same order.
 pub(super) async fn open(texts: &[String]) -> Result<Vec<TcpListener>, ListenError> {
     let addresses = resolve_all(texts).await?;
 

@@ -15,7 +15,7 @@ use std::{
 
 use futures_util::task::AtomicWaker;
 
-/// The maximum number of polls in a row, after which the task yields to others.
+/// How often in a row a future that keeps waking itself is polled at once, before its task yields to others.
 const POLLS_MAX: usize = 8;
 
 /// Wraps a future that is polled again when it wakes itself.

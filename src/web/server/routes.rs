@@ -13,7 +13,7 @@ use crate::{
     web::{access::Need, api, ui::Endpoint},
 };
 
-/// A page outside the API and the web interface.
+/// A page that the server answers itself, outside the API and the web interface, such as `/metrics` or a health probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Page {
     Favicon,
@@ -48,15 +48,16 @@ pub(super) enum Target<'p> {
     Ui(Endpoint<'p>),
     /// One of the server's own pages, with its label for metrics.
     Page(Page, &'static str),
-    /// A permanent redirect to this clean path, for all methods. The request's path has doubled slashes or dot
-    /// segments.
+    /// The request is to be redirected permanently to this cleaned path, whatever its method, because its own path has
+    /// doubled slashes or dot segments.
     Moved(String),
-    /// A redirect to this path, from which the request's differs only in case or a trailing slash. It is permanent for
-    /// GET and temporary for other methods.
+    /// The request is to be redirected to this known path, which differs from its own only in case or a trailing slash.
+    /// The redirect is permanent for GET and temporary for other methods.
     Near(String),
     /// A redirect from `/` to this route prefix.
     Prefix(String),
-    /// The methods that the path handles, as the answer to OPTIONS or to a method that it does not handle.
+    /// The path is known, but the request's method is OPTIONS or one that the path does not handle. The response is to
+    /// list these allowed methods.
     Methods(Vec<&'static str>),
     NotFound,
     /// The path does not start with a slash, or contains an invalid escape.
@@ -141,8 +142,8 @@ impl Routes {
         self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
     }
 
-    /// Returns the permission that a request requires. A write that would only get an error or a redirect counts as a
-    /// post of alerts, so that a misconfigured sender sees that response rather than a 403.
+    /// Returns the permission that a request requires. A write to a wrong path requires only the permission to post
+    /// alerts. A misconfigured Prometheus thus gets the error or redirect that shows its mistake, rather than a 403.
     pub fn need(&self, method: &Method, path: &str) -> Need {
         let need = match self.target(method, path) {
             Target::Api(path) => api::need(method, path),

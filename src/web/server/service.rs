@@ -102,8 +102,8 @@ impl Service {
         }
     }
 
-    /// The fast path: returns the response to `request` if it needs no waiting, no web configuration file and no
-    /// tracing. Otherwise returns `None`. Most requests are health probes, which thus cost no future.
+    /// Answers a simple request, such as a health probe, synchronously, which saves building a future. Returns `None`
+    /// if the request needs the asynchronous path, as all do when a web configuration file or tracing is in use.
     pub fn answer_without_waiting<B>(&self, request: &Request<B>) -> Option<Answer> {
         if self.guard.is_some() || self.api.tracer.is_on() {
             return None;
@@ -169,7 +169,8 @@ impl Service {
         answer
     }
 
-    /// Handles `request` after the checks of the web configuration file and of user rights, where those are configured.
+    /// Handles `request` after checking the rate limit, the login and the user's rights, as far as these are
+    /// configured.
     async fn admitted<B>(&self, request: Request<B>) -> Answer
     where
         B: HttpBody<Data = Bytes>,
@@ -256,8 +257,8 @@ impl Service {
         self.limited(request).await
     }
 
-    /// Returns the 403 response to a request that its client may not make. Logs the refusals that an operator must know
-    /// of.
+    /// Returns the 403 response with the message `text`. Logs the refusal, at a limited rate, if it hit a post of
+    /// alerts or a request that a trusted proxy forwarded without a user name.
     fn forbidden(&self, method: &Method, path: &str, need: Need, role: Role, text: &str) -> Answer {
         let is_unnamed = matches!(role, Role::Unnamed | Role::UnnamedSender);
         if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {
@@ -364,7 +365,8 @@ impl Service {
         }
     }
 
-    /// Serves one of the server's own pages. Returns `None` for a permitted reload, which the caller has to await.
+    /// Serves a page outside the API and the web UI, such as `/metrics` or a health probe. Returns `None` for a
+    /// permitted `/-/reload`, which the caller must carry out asynchronously.
     fn page(
         &self,
         page: Page,
@@ -435,8 +437,8 @@ impl Service {
         self.observed(label, method, started, answer)
     }
 
-    /// Records the request duration in the metrics. For a generated body, the duration ends only when the body has been
-    /// sent.
+    /// Arranges for the request's duration to be recorded in the metrics. For a body that is generated in chunks, the
+    /// duration ends only when the last chunk has been sent.
     fn observed(&self, handler: &'static str, method: &Method, started: Instant, mut answer: Answer) -> Answer {
         let status = answer.status();
         let labels = [handler, method_label(method), status.as_str()];

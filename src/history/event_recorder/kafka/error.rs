@@ -24,7 +24,7 @@ pub enum Error {
 impl Error {
     pub const NO_LEADER: Error = Error::Broker(5);
 
-    /// Turns an error code of a response into a result.
+    /// Returns `Ok` if `code`, the error code in a broker's response, is 0, and otherwise the broker's error.
     pub fn check(code: i16) -> Result<(), Error> {
         if code == 0 { Ok(()) } else { Err(Error::Broker(code)) }
     }
@@ -33,8 +33,8 @@ impl Error {
         matches!(self, Error::Broker(10 | 18) | Error::Oversized)
     }
 
-    /// Whether the batch itself is at fault, so that a retry cannot succeed. Any other error may be transient, or may
-    /// be corrected at the broker.
+    /// Whether the batch of events itself caused the error, so that sending it again cannot succeed. Any other error
+    /// may be transient, or may be corrected at the broker.
     pub fn is_final(&self) -> bool {
         self.is_too_large() || matches!(self, Error::Broker(-1 | 2 | 32 | 42 | 43 | 76 | 87) | Error::Encoding(_))
     }

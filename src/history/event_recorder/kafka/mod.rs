@@ -35,8 +35,8 @@ use crate::{
 };
 
 const DEFAULT_PORT: u16 = 9092;
-/// The number of events that are queued in addition to `buffer_size`. Alertmanager's Kafka client buffers that many,
-/// and the same burst must fit here.
+/// How many events the queue holds in addition to the configured `buffer_size`. Alertmanager's Kafka client library
+/// buffers that many on its own, and a burst that fits there must fit here too.
 const CLIENT_BUFFER: usize = 10_000;
 /// The size in bytes at which no more events are added to a batch. It is half of what brokers accept by default.
 const BATCH_BYTES: usize = 512 << 10;
@@ -56,8 +56,8 @@ const THROTTLE_MAX: Duration = Duration::from_mins(5);
 struct Producer {
     label: String,
     configured: Vec<HostPort>,
-    /// The configured brokers, and those that the latest metadata names. The first one is asked for metadata. It moves
-    /// to the end after any failure, since its metadata may be stale.
+    /// The brokers that can be asked for metadata: the configured ones, and those learned from earlier metadata. The
+    /// broker at the front is asked. After any failure it moves to the back, since its metadata may be stale.
     brokers: Vec<HostPort>,
     /// The time before which nothing is sent, because a broker that enforces a quota would not read it (KIP-219).
     throttled_until: Instant,
@@ -77,7 +77,8 @@ struct Leader {
     valid_until: Instant,
 }
 
-/// Returns the sorted brokers and the topic as one text, which labels an output that has no name.
+/// Returns the sorted broker addresses and the topic as one text. It identifies the output in metrics and logs if the
+/// configuration gives it no `name`.
 pub fn target(config: &EventKafkaOutput) -> String {
     let mut brokers = config.brokers.clone();
     brokers.sort();

@@ -1,4 +1,4 @@
-//! Counts the rows of a report.
+//! Computes the figures in a report's rows, such as the numbers of notifications, failures and flapping alerts.
 //!
 //! A *subject* is a combination of values of the labels that the report is grouped by. The subjects are counted in
 //! batches, because a row takes much more memory while it is being counted than afterwards.
@@ -26,10 +26,10 @@ use crate::{
 /// The maximum duration of a firing that counts as short, and so was hardly worth a notification.
 const SHORT: TimeDelta = TimeDelta::minutes(10);
 const SUBJECTS_AT_ONCE: usize = 2048;
-/// The memory limit for the rows of subjects is that of the history divided by this number. Their JSON or CSV takes as
-/// much again.
+/// The rows that a report has for each label value may take at most the history's memory limit divided by this number.
+/// Their JSON or CSV takes as much again.
 const ROWS_SHARE: usize = 8;
-/// The estimated size of a row in bytes, without the text of its `value`.
+/// The estimated memory in bytes of one row of a report, without the label values that name the row.
 const ROW_BYTES: usize = 300;
 
 pub(super) struct Counter<'a> {
@@ -37,7 +37,7 @@ pub(super) struct Counter<'a> {
     options: &'a ReportOptions,
     /// The notifications and failures to count, by receiver and integration.
     events: BTreeMap<&'a str, BTreeMap<&'a Slot, Vec<Event<'a>>>>,
-    /// The silences that are acknowledgements, sorted by start.
+    /// The silences with which users acknowledged alerts (their comment starts with `ACK!`), sorted by start time.
     acknowledgements: Vec<&'a Silence>,
 }
 
@@ -52,18 +52,20 @@ enum Event<'a> {
 #[derive(Default)]
 struct Tally {
     row: Row,
-    /// The time of the first notification of each firing, by the firing's alert and start.
+    /// When each firing of an alert was first notified. The key is the alert's fingerprint and the time at which it
+    /// began to fire.
     firings: HashMap<(Fingerprint, Time), Time>,
     never_delivered: HashSet<(Fingerprint, Time)>,
 }
 
-/// Numbers the distinct subjects, that is, the values of the labels that the report is grouped by. The empty subject
-/// has the number 0.
+/// Assigns a number to each *subject*: each distinct combination of values of the labels that the report is grouped by.
+/// Alerts that have none of these labels get the number 0.
 struct Subjects {
     by_alert: FingerprintMap<usize>,
-    /// One alert of each subject, by the subject's number. The empty subject has none.
+    /// An example alert for each combination of grouping label values, indexed by the combination's number. A row's
+    /// name is taken from this alert's labels. Index 0, for alerts without these labels, is `None`.
     examples: Vec<Option<Fingerprint>>,
-    /// The total length of the subjects' texts in bytes.
+    /// The total length in bytes of all distinct grouping label values, for estimating the memory of the report's rows.
     bytes: usize,
 }
 
@@ -135,7 +137,7 @@ impl<'a> Counter<'a> {
         self.row_of(self.events.values().flat_map(BTreeMap::values).flatten().copied())
     }
 
-    /// Returns a row for each integration of each receiver.
+    /// Returns the report's rows of notification statistics, one for each integration of each receiver.
     pub fn receivers(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (&receiver, integrations) in &self.events {
@@ -147,8 +149,8 @@ impl<'a> Counter<'a> {
         rows
     }
 
-    /// Returns a row for each subject and receiver, sorted by the number of firing notifications, highest first. Also
-    /// returns the number of rows that were left out because of the memory limit.
+    /// Returns a report row for each receiver and each value of the grouping labels, with the most firing notifications
+    /// first. Also returns the number of rows that were left out because of the memory limit.
     pub fn subjects(&self) -> (Vec<Row>, usize) {
         let subjects = Subjects::new(self.history, self.options);
         let row_bytes = ROW_BYTES + subjects.bytes / subjects.examples.len();
@@ -177,8 +179,9 @@ impl<'a> Counter<'a> {
         (rows, left_out)
     }
 
-    /// Returns a tally for each subject in the batch number `part`. It is the tally of the integration that got the
-    /// most notifications, or the first of several such, with the failures of all `integrations` added.
+    /// Counts one receiver's notifications for each value of the grouping labels, in the batch of values numbered
+    /// `part`. For each value, only the integration with the most notifications counts, or the first one in a tie.
+    /// Failures are summed over all `integrations`.
     fn busiest(
         &self,
         integrations: &BTreeMap<&Slot, Vec<Event<'a>>>,
@@ -211,7 +214,8 @@ impl<'a> Counter<'a> {
         self.finish(tally)
     }
 
-    /// Adds `event` to `tally`. If `only` names a subject, only the alerts of that subject count.
+    /// Adds a notification or a failure, `event`, to the figures of a report row. If `only` is set, the row is for one
+    /// value of the grouping labels, and only alerts with that value count.
     fn count(&self, tally: &mut Tally, event: Event<'_>, only: Option<(&Subjects, usize)>) {
         match event {
             Event::Sent { notified, is_night } => {

@@ -39,7 +39,7 @@ const PAIRS_EXPECTED: usize = 12;
 /// The maximum number of parsed alerts that are held at once. They take many times the memory of their JSON text.
 const BATCH_MAX: usize = 2048;
 
-/// An alert as posted, with the right types but without defaults.
+/// One alert as parsed from `POST /alerts`, before missing times get their defaults and before it is validated.
 #[derive(Debug, Default)]
 pub struct Draft<'a> {
     labels: Option<Pairs<'a>>,
@@ -61,9 +61,9 @@ impl Draft<'_> {
     }
 }
 
-/// Parses the body `text` and checks it against the schema. If that succeeds, passes the alerts to `take` in batches of
-/// at most [`BATCH_MAX`]. An invalid `generatorURL` is removed from its alert, and the first such error is returned
-/// inside `Ok`.
+/// Parses and schema-checks `text`, the body of `POST /alerts`. If it is valid, passes the alerts to `take` in batches
+/// of at most [`BATCH_MAX`]. An invalid `generatorURL` is only removed from its alert, and the first such error is
+/// returned as `Ok(Some(_))`.
 pub fn read<'a>(text: &'a str, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<Option<Fault>, Fault> {
     if Reader::is_blank(text) {
         return Err(Fault::required("alerts", "body"));
@@ -101,7 +101,8 @@ struct List<'a> {
 }
 
 impl<'a> List<'a> {
-    /// Parses the array of alerts. Full batches go to `take`, and the last batch stays in `drafts`.
+    /// Parses the JSON array of posted alerts. Each full batch of alerts is passed to the callback `take`. The last
+    /// batch stays in `self.drafts`.
     fn read(&mut self, reader: &mut Reader<'a>, take: &mut dyn FnMut(Vec<Draft<'a>>)) -> Result<(), SyntaxError> {
         match reader.kind()? {
             Kind::Null => reader.skip(),
@@ -161,7 +162,7 @@ pub fn unmarshal_error(kind: Kind, into: &str) -> String {
     format!("json: cannot unmarshal {} into {into}", kind.name())
 }
 
-/// One alert of the array while it is parsed, with its first type errors.
+/// One posted alert while it is being parsed, with the first errors about fields of the wrong JSON type.
 ///
 /// Alertmanager decodes an alert in two passes: annotations and times first, then the rest. So `times_error` takes
 /// precedence over `labels_error`, whatever the order of the keys.

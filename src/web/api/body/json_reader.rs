@@ -214,7 +214,8 @@ impl<'a> Reader<'a> {
         char::REPLACEMENT_CHARACTER
     }
 
-    /// Reads the four hexadecimal digits after the `u` at the current position.
+    /// Reads the four hexadecimal digits of a `\u` escape, with the reader at the `u`. `escape` is the offset of the
+    /// escape, for error messages.
     fn hex_unit(&mut self, escape: usize) -> Read<u16> {
         let mut unit = 0;
         for _ in 0..4 {
@@ -318,7 +319,8 @@ impl<'a> Reader<'a> {
         self.text.as_bytes().get(at..).unwrap_or_default()
     }
 
-    /// Returns the error for an unexpected character at the current position.
+    /// Returns the error for an unexpected character at the current position. `context` ends the message, and says what
+    /// the parser was reading.
     #[cold]
     fn unexpected(&self, context: &str) -> SyntaxError {
         let character = self.text.get(self.at..).and_then(|rest| rest.chars().next()).unwrap_or_default();

@@ -17,13 +17,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::answer::Fault;
 use crate::base::metrics::Metrics;
 
-/// The amount by which the limit for all bodies exceeds the limit for one. It keeps one body of the maximum size from
-/// blocking the small ones of Prometheus.
+/// How much the memory limit for all request bodies together exceeds the size limit for one. This keeps one body of the
+/// maximum size from blocking Prometheus's small requests.
 const HEADROOM_BYTES: usize = 16 << 20;
 
 /// The time limit for receiving a request body. Prometheus itself gives up after 10 s.
 pub const BODY_TIME: Duration = Duration::from_secs(60);
-/// The number of body bytes that one permit of the semaphore stands for.
+/// The memory of request bodies is limited with a semaphore. Each of its permits stands for this many bytes.
 const PERMIT_BYTES: usize = 16 << 10;
 /// The maximum memory that is reserved on the strength of `Content-Length` alone, before the bytes have arrived.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
@@ -55,7 +55,8 @@ impl BodyBudget {
         }
     }
 
-    /// Reads all of `body` into memory. Fails if it is too large, too slow or malformed, or if the budget is used up.
+    /// Reads all of `body` into memory. Fails if it is too large, too slow or malformed, or if all request bodies
+    /// together would exceed their memory limit.
     pub async fn read<B: Body<Data = Bytes>>(&self, body: B) -> Result<ReadBody, Fault> {
         tokio::time::timeout(BODY_TIME, self.read_all(body)).await.unwrap_or_else(|_| {
             self.too_slow.inc();
@@ -102,8 +103,8 @@ impl BodyBudget {
         Fault::new(413, format!("request body is larger than {} bytes (--web.max-request-size)", self.body_bytes_max))
     }
 
-    /// Reserves `bytes` of the budget. Returns `None` if that is less than one permit, and a 503 if the budget is used
-    /// up.
+    /// Reserves `bytes` of the memory that all request bodies share. Returns `None` for an amount too small to be
+    /// counted, and a 503 error if too little memory is left.
     fn share(&self, bytes: usize) -> Result<Option<OwnedSemaphorePermit>, Fault> {
         let mut share = None;
         self.grow(&mut share, bytes)?;

@@ -50,7 +50,8 @@ struct Draft<'a> {
     /// The matchers as posted. An inner `None` is a JSON null, which makes Alertmanager panic.
     matchers: Option<Vec<Option<MatcherDraft<'a>>>>,
     annotations: Option<Pairs<'a>>,
-    /// A type error in `id`. It takes precedence over `error`, because Alertmanager reads the id first.
+    /// The error for an `id` field of the wrong JSON type. It is reported in preference to errors in other fields,
+    /// because Alertmanager reads the id first.
     id_error: Option<String>,
     error: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! The JSON form of a page of decisions. Keys appear in the order of the fields.
+//! The JSON response of `GET /carillon/decisions`, which says why notifications were or were not sent. Keys appear in
+//! the order of the structs' fields.
 
 use std::sync::Arc;
 
@@ -39,9 +40,11 @@ struct DecisionView<'a> {
     count: u64,
     outcome: &'a str,
     reason: &'a str,
-    /// `outcome` in plain words.
+    /// The decision's outcome in plain words, such as `notified`. The key `outcome` keeps the first release's name for
+    /// it, such as `told`.
     result: &'a str,
-    /// `reason` in plain words.
+    /// The decision's reason in plain words, such as `no longer due`. The key `reason` keeps the first release's text
+    /// for it, such as `no longer owed`.
     why: &'a str,
     receiver: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -107,7 +110,8 @@ struct AttemptView<'a> {
     error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     kind: Option<&'a str>,
-    /// Whether the next attempt is left to the next node of the cluster. Present only if `kind` is.
+    /// Whether this node leaves the retry to the next node of the cluster. The key is present only if the attempt also
+    /// has a `kind`, such as the category of its failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     handed_over: Option<bool>,
 }
