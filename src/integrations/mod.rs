@@ -77,7 +77,7 @@ pub struct BuildContext {
     pub http: ClientOptions,
     pub clock: Clock,
     pub random: Random,
-    /// The rate limiters of the chat integrations. They are shared with earlier configurations and with receiver tests.
+    /// The rate limiters of the chat integrations. They survive reloads, and test notifications use them too.
     pub pacers: Pacers,
 }
 

@@ -83,7 +83,8 @@ pub struct Notification {
     /// For each of `alerts`, by index, whether this integration's previous notification listed it as firing. A firing
     /// alert whose entry is `false` or missing is new.
     pub known: Vec<bool>,
-    /// Whether `max_alerts` has removed a firing alert from `alerts`.
+    /// Whether the integration's `max_alerts` setting has cut a firing alert from `alerts`. The notification then
+    /// counts as firing even if all remaining alerts are resolved.
     pub has_unlisted_firing: bool,
     pub reason: Reason,
     /// The time at which the alerts' status is evaluated: an alert that has ended by then is resolved.
@@ -96,37 +97,40 @@ pub struct Notification {
     pub log_count: u64,
     /// The time of the group's previous notification, or `None` if this is the first.
     pub logged_at: Option<Time>,
-    /// Whether to send the configured texts or a plainer substitute for them.
+    /// Which texts to send: the configured ones, or plainer built-in ones after the service has refused those.
     pub form: Form,
-    /// Whether the service refused an earlier attempt of this flush in every [`Form`].
+    /// Whether an earlier attempt of this flush already tried the plainer fallback texts ([`Form`]), and the service
+    /// refused them all.
     pub has_tried_forms: bool,
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// Whether a mail server has deferred a recipient in an earlier attempt of this node.
+    /// Whether a mail server has temporarily rejected (4xx) a recipient in one of this node's earlier attempts.
     pub was_deferred: bool,
-    /// Whether a mail must go out now, without its deferred recipients. This is set when a recipient has been deferred
-    /// for long, or when the retries end soon. Reaching some recipients is then better than another retry.
+    /// Whether a mail must go out now, without the recipients that the server has temporarily rejected (4xx). This is
+    /// set when such a rejection has lasted long, or when the retries end soon. Reaching some recipients is then better
+    /// than another retry.
     pub cannot_wait: bool,
-    /// `--alerts.max-memory`, which bounds the size of a mail.
+    /// The value of `--alerts.max-memory`, from which the maximum size of a mail or other rendered text is derived.
     pub memory_budget: usize,
     pub body_sent: BodySent,
     pub degradations: Degradations,
 }
 
-/// The variant of a message's texts. If a service refuses the content of a message, the next plainer form is tried.
+/// Which texts a message is sent with: the configured ones, or one of two plainer fallbacks. If a service refuses the
+/// content of a message, the next plainer form is tried.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Form {
-    /// The texts from the configured templates.
+    /// The message has the texts from the configured templates. This form is tried first.
     #[default]
     Configured,
-    /// One line for each alert, without markup or links.
+    /// The first fallback for a refused message: one line for each alert, without markup or links.
     Plain,
-    /// One line that names the group.
+    /// The last fallback for a refused message: a single line that names the alert group.
     Subject,
 }
 
-/// A way in which a delivered message fell short of its configuration. It is the label `reason` of
+/// A way in which a message was delivered, but not quite as configured. It is the label `reason` of
 /// `alertmanager_notifications_degraded_total`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Degradation {
@@ -134,7 +138,7 @@ pub enum Degradation {
     Recipient,
     /// A template failed or gave an invalid value, so its field was replaced or left out.
     Template,
-    /// The service refused the configured text, but accepted a plainer [`Form`].
+    /// The service refused the configured text, but accepted a plainer fallback text ([`Form`]).
     Plainer,
     /// A mail was too large, and was shortened to fewer alerts.
     Shortened,
@@ -157,7 +161,8 @@ impl Degradation {
     }
 }
 
-/// Collects, during an attempt, how the message was degraded and which alerts were cut from it. Clones share the state.
+/// Collects, during a delivery attempt, the ways in which the message differs from what was configured, and the alerts
+/// that were cut from it. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct Degradations(Arc<DegradationState>);
 
@@ -165,9 +170,11 @@ pub struct Degradations(Arc<DegradationState>);
 struct DegradationState {
     degradations: Mutex<Vec<(Degradation, String)>>,
     cut: Mutex<Cut>,
-    /// Whether `cut` applies to one field only, while the templates of the other fields saw all alerts.
+    /// Whether the alerts recorded in `cut` were left out of only one field of the message. The templates of the other
+    /// fields saw all alerts, and may have listed them.
     is_cut_in_one_field: AtomicBool,
-    /// Whether a user-defined template has read the alerts, and so may have listed any of them.
+    /// Whether a user's own template has read the list of alerts. The message may then show alerts that were cut from
+    /// another of its fields.
     has_custom_list: AtomicBool,
 }
 
@@ -181,7 +188,8 @@ pub struct Cut {
 }
 
 impl Degradations {
-    /// Records a degradation with its description. Returns `false` if it was already recorded.
+    /// Records a way in which the message differs from what was configured, with the description `text`. Returns
+    /// `false` if the same was already recorded.
     pub fn note(&self, kind: Degradation, text: String) -> bool {
         let degradation = (kind, text);
         let mut degradations = self.0.degradations.lock();
@@ -197,19 +205,20 @@ impl Degradations {
         self.0.degradations.lock().iter().any(|(known, _)| *known == kind)
     }
 
-    /// Records the `alerts` that a limit has removed from the message, replacing those of an earlier call. Such a cut
-    /// does not count as a [`Degradation`].
+    /// Records which `alerts` a size limit has removed from the message, replacing the list of an earlier call. This
+    /// alone does not make the delivery count as degraded ([`Degradation`]).
     pub fn note_cut<'a>(&self, alerts: impl Iterator<Item = (Fingerprint, &'a Alert)>) {
         self.0.cut.lock().alerts = alerts.map(|(fingerprint, _)| fingerprint).collect();
     }
 
-    /// Records that a user-defined template has read the alerts. It may list alerts that were cut from another field.
+    /// Records that a user's own template has read the list of alerts. The message may then show alerts that were cut
+    /// from another of its fields.
     pub fn note_custom_list(&self) {
         self.0.has_custom_list.store(true, Ordering::Relaxed);
     }
 
-    /// Returns the recorded cut, with its alerts sorted, and resets it. If another field may list the alerts that were
-    /// cut from one field, the result only says that the message is shortened.
+    /// Returns which alerts were cut from the message, sorted, and clears that record. If they were cut from one field
+    /// but another field may still show them, the result names no alerts, and only says that the message is shortened.
     #[must_use]
     pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
@@ -223,7 +232,8 @@ impl Degradations {
         cut
     }
 
-    /// Returns the descriptions of all degradations, joined by semicolons, or `None` if there are none.
+    /// Describes all the ways in which the message differs from what was configured, joined by semicolons. Returns
+    /// `None` if there are none.
     #[must_use]
     pub fn text(&self) -> Option<String> {
         let degradations = self.0.degradations.lock();
@@ -294,7 +304,8 @@ impl Notification {
         }
     }
 
-    /// Records that a field of the message lists only the first `count` alerts of [`Self::ranked`].
+    /// Records that a field of the message has room for only `count` alerts, so that the rest count as cut. The listed
+    /// ones are the first in the order new, still firing, resolved ([`Self::ranked`]).
     pub fn note_listed(&self, count: usize) {
         self.degradations.0.is_cut_in_one_field.store(true, Ordering::Relaxed);
         self.degradations.note_cut(self.ranked().skip(count).map(|(index, alert)| {
@@ -303,8 +314,8 @@ impl Notification {
         }));
     }
 
-    /// Records that a text was truncated ([`Cut::is_shortened`]). A message with a single alert is exempt, because it
-    /// still reports that alert.
+    /// Records that a text was truncated, so that it is unknown which alerts the message still shows
+    /// ([`Cut::is_shortened`]). A message with a single alert is exempt, because it still reports that alert.
     pub fn note_shortened(&self) {
         self.degradations.0.cut.lock().is_shortened = self.alerts.len() > 1;
     }
@@ -313,9 +324,10 @@ impl Notification {
     /// attempts on all nodes, and differs between notifications. `origin` distinguishes this integration from others
     /// with the same destination.
     ///
-    /// `log_count` distinguishes a repeat from a retry, but starts over when a node starts with an empty data
-    /// directory. So the key also includes the time of the previous notification or, for the first one, the second in
-    /// which the alerts were accepted. Nodes may disagree about that second, which at worst causes a duplicate.
+    /// The key includes the number of earlier notifications (`log_count`), which tells a repeat from a retry. That
+    /// number restarts when a node's data directory is empty. So the key also includes the time of the previous
+    /// notification or, for the first one, the second in which the alerts were received. Nodes may disagree about that
+    /// second, which at worst causes a duplicate.
     #[must_use]
     pub fn id(&self, origin: &str) -> String {
         let accepted = || self.alerts.iter().map(|alert| alert.accepted_at.timestamp()).min();
@@ -360,7 +372,8 @@ impl Notification {
 /// The result of a successful attempt.
 #[derive(Clone, Debug, Default)]
 pub struct Receipt {
-    /// The receiver data to store for the group and this integration. `None` keeps the stored data.
+    /// The data to store in the group's notification log entry for this integration, such as a thread id. `None` keeps
+    /// what is stored.
     pub receiver_data: Option<ReceiverData>,
 }
 
@@ -422,7 +435,8 @@ pub enum Progress {
     LoginRefused,
     /// A mail server deferred one of several recipients with a 4xx reply.
     Deferred,
-    /// Like `Deferred`, but the reply says that the cause is transient: greylisting, a rate limit or a temporary fault.
+    /// A mail server deferred one of several recipients with a 4xx reply that names a passing cause: greylisting, a
+    /// rate limit or a temporary fault.
     Throttled,
     /// The receiver rejected the message.
     Refused,
@@ -441,19 +455,20 @@ pub struct NotifyError {
     pub progress: Progress,
     /// The wait that the service asks for before the next attempt, as by `Retry-After`. `None` if it asks for none.
     pub retry_after: Option<Duration>,
-    /// Whether the metrics count this error as a failed notification although it is retried. Alertmanager gives up
-    /// after such an error, and alerts on that metric have to fire as they do with Alertmanager.
+    /// Whether the metrics count this error as a failed notification at once, although it is retried. Alertmanager
+    /// would give up after such an error, and users' alerts on the failure metric must fire just as they would there.
     pub counts_at_once: bool,
-    /// Whether the message's content may have caused the refusal, so that a plainer [`Form`] could get through.
+    /// Whether the message's content may have caused the refusal, so that resending it with plainer texts ([`Form`])
+    /// could succeed.
     pub may_be_content: bool,
     /// Whether the cause is a failed template in a field that the message cannot be sent without.
     pub is_template_error: bool,
 }
 
 impl NotifyError {
-    /// Clears `may_be_content`, so that no plainer [`Form`] is tried. Use it if the failed request did not carry the
-    /// message's text, or if an earlier request has delivered that text. A plainer form would not help then, and could
-    /// overwrite the delivered text.
+    /// Marks this error as unrelated to the message's text, so that the message is not resent with plainer texts
+    /// ([`Form`]). Use it if the failed request did not carry the text, or if an earlier request has delivered it. A
+    /// resend would not help then, and could overwrite the delivered text.
     #[must_use]
     pub fn not_caused_by_text(self) -> Self {
         NotifyError { may_be_content: false, ..self }
@@ -481,8 +496,9 @@ pub trait Notifier: Send + Sync {
         false
     }
 
-    /// Asks the integration's rate limiter to admit the notification to the next message. `nodes` is the number of
-    /// nodes that share the receiver's rate limit. First attempts have priority over retries.
+    /// Asks the integration's rate limiter whether the notification may be sent now, possibly merged with others into
+    /// one message. `nodes` is the number of nodes that share the rate limit. First attempts have priority over
+    /// retries.
     ///
     /// # Errors
     /// The notification cannot be admitted now. The error is the time at which to ask again.

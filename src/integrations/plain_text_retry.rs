@@ -9,11 +9,13 @@ use tokio::time::Instant;
 
 use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
 
-/// Wraps a notifier, and resends a message whose content may have been refused in each plainer [`Form`] in turn.
+/// Wraps a notifier. If the service refuses a message, possibly for its content, resends it as plain text and then as a
+/// single line (see [`Form`]).
 struct PlainTextRetry {
     notifier: Box<dyn Notifier>,
     integration: &'static str,
-    /// The [`error_signature`] of the last error with which the service refused even the plainest form.
+    /// The last error with which the service refused even the one-line fallback, reduced by [`error_signature`]. A
+    /// retry that fails with the same error skips the fallbacks.
     refused_signature: Mutex<String>,
 }
 
@@ -59,8 +61,9 @@ impl PlainTextRetry {
     }
 }
 
-/// Reduces an error message to the parts that are the same in every attempt. These are the first four words, as in
-/// `delivery failure: 550 5.4.5`, and the ordinary words after them. Any other word may be a session id.
+/// Reduces an error message to its stable words, so that the errors of two attempts can be compared. It keeps the first
+/// four words, as in `delivery failure: 550 5.4.5`, and the ordinary words after them. Any other word may be a session
+/// id.
 fn error_signature(message: &str) -> String {
     let is_plain = |word: &&str| {
         let word = word.trim_end_matches([' ', '.', ',']);

@@ -1,5 +1,5 @@
-//! The traits that an integration's settings implement, and the macro that generates code from the list of
-//! integrations.
+//! The traits that each integration's settings implement, and the macro that turns the list of integrations into a
+//! receiver's `*_configs` lists and the keys of `global`.
 
 use std::{any::Any, fmt::Debug, sync::Arc};
 
@@ -17,7 +17,7 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     where
         Self: Sized;
 
-    /// Fills in the values that this entry omits from the `global` section.
+    /// Completes this integration's settings: each value that it does not set is taken from the `global` section.
     ///
     /// # Errors
     /// A required value is neither in the entry nor in `global`, or the resulting values conflict.
@@ -25,7 +25,8 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     where
         Self: Sized;
 
-    /// Adds defaults that Alertmanager's dump of the configuration shows only for receivers that a route uses.
+    /// Fills in further defaults if a route uses this integration's receiver. They are separate because Alertmanager's
+    /// printed configuration shows them only for such receivers.
     fn complete_if_routed(&mut self) {}
 
     /// Builds the integration's notifier. It is called at startup and at every reload.
@@ -47,11 +48,11 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
 
 /// The keys that an integration has in the `global` section of the configuration.
 pub trait GlobalKeys: Structure + Dump {
-    /// The position of these keys in Alertmanager's dump of `global`, lowest first. That order differs from the order
-    /// of the integrations in a receiver.
+    /// Where this integration's keys appear when the `global` section is printed, lowest first. It follows
+    /// Alertmanager, which orders the integrations differently there than in a receiver.
     const POSITION: u8 = u8::MAX;
 
-    /// Validates the keys.
+    /// Validates this integration's keys in the `global` section.
     ///
     /// # Errors
     /// Mutually exclusive keys are set.
@@ -115,7 +116,8 @@ macro_rules! integrations {
         registry::integrations!(@all $($name::$settings,)* $($own::$own_settings,)*);
     };
     (@all $($name:ident :: $settings:ident,)*) => {
-        /// The `NAME_configs` lists of a receiver. A null entry is kept, so that `inherit` can reject it by name.
+        /// The integration lists of one receiver, such as `slack_configs` and `email_configs`. A YAML null in a list is
+        /// kept as `None`, so that `inherit` can report which entry is missing.
         #[derive(Clone, Debug, Default)]
         pub struct Lists {
             $($name: Vec<Option<Box<$name::$settings>>>,)*
@@ -134,8 +136,8 @@ macro_rules! integrations {
             type GlobalOf<T> = <T as Settings>::Global;
 
             impl Lists {
-                /// Fills in every entry from `globals`. Returns the errors, each with the path of its entry, such as
-                /// `slack_configs[0]`.
+                /// Completes each integration of the receiver with the values that it inherits from the `global`
+                /// section. Returns the errors, each with the path of its entry, such as `slack_configs[0]`.
                 pub fn inherit(&mut self, globals: &mut Globals, shared: &Shared<'_>) -> Vec<(String, Stop)> {
                     let mut failures = Vec::new();
                     $(for (index, entry) in self.$name.iter_mut().enumerate() {
@@ -154,14 +156,15 @@ macro_rules! integrations {
                     $(self.$name.extend(other.$name);)*
                 }
 
-                /// Calls [`Settings::complete_if_routed`] for every entry.
+                /// Fills in the defaults that apply only if a route uses this receiver, by calling
+                /// [`Settings::complete_if_routed`] on each of its integrations.
                 pub fn complete_if_routed(&mut self) {
                     $(for entry in self.$name.iter_mut().flatten() {
                         entry.complete_if_routed();
                     })*
                 }
 
-                /// Returns all entries, ordered by kind of integration and then by index.
+                /// Returns the configurations of all the receiver's integrations, ordered by kind and then by index.
                 #[must_use]
                 pub fn configs(&self) -> Vec<IntegrationConfig> {
                     let mut all = Vec::new();
@@ -212,7 +215,8 @@ macro_rules! integrations {
             }
 
             impl Globals {
-                /// Runs [`GlobalKeys::check`] for every integration, and returns the errors.
+                /// Validates each integration's keys in the `global` section ([`GlobalKeys::check`]), and returns the
+                /// errors.
                 #[must_use]
                 pub fn check(&self) -> Vec<Stop> {
                     [$(self.$name.check()),*].into_iter().filter_map(Result::err).collect()

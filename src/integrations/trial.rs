@@ -71,7 +71,8 @@ impl Trial<'_> {
     }
 }
 
-/// Builds a notifier for a test notification, which records no metrics. With `dry_run` it sends nothing.
+/// Builds a notifier with which to send a test notification. The notifier records no metrics, and with `dry_run` it
+/// sends nothing.
 ///
 /// # Errors
 /// The settings in `config` cannot be used.

@@ -20,8 +20,8 @@ use crate::{
     template::{Data, Markup, Rendered, TemplateError, Templates},
 };
 
-/// The maximum size of a title. Together with the next limit, it leaves space for text in the smallest message of any
-/// chat (2,048 bytes).
+/// The maximum size of a chat message's title. With the longest title and list of mentions, even the smallest message
+/// of any chat (2,048 bytes) still has space for text.
 const TITLE_BYTES_MAX: usize = 300;
 const MENTIONS_BYTES_MAX: usize = 1000;
 /// The maximum number of alerts that a built-in text lists. No chat message is large enough for more.
@@ -33,23 +33,24 @@ const MENTION_TAGS: [(&str, &str); 3] = [("<at", "<\u{200b}at"), ("<@", "<\u{200
 /// One rendered notification. A chat message consists of one or more parts.
 #[derive(Clone)]
 pub(super) struct Part {
-    /// The notification's idempotency key. It is the same for all attempts on all nodes.
+    /// The notification's idempotency key, by which a chat service recognises a retry. It is the same for all attempts
+    /// on all nodes.
     pub id: String,
-    /// The hash that identifies the group and the integration. See [`origin`].
+    /// A hash that identifies the alert group and the integration that this notification comes from. See [`origin`].
     pub origin: u64,
     pub is_firing: bool,
     /// The title, as one line of plain text. It may be empty.
     pub title: String,
-    /// The title, or the group's name if there is none.
+    /// A one-line summary of the notification: its title or, if that is empty, the group's status and label values.
     pub subject: String,
-    /// The body, in the chat's markup.
+    /// The notification's body text, in the chat service's markup.
     pub text: String,
     pub mentions: Mentions,
-    /// Warnings to log about the mentions or text that were left out.
+    /// Warnings for the log about mentions or text that had to be left out of the rendered notification.
     pub warnings: Vec<String>,
 }
 
-/// The people to mention in a message. The ids contain no characters that could end a tag.
+/// The people to @-mention in a chat message. Their ids contain no characters that could break out of a mention's tag.
 #[derive(Clone, Default)]
 pub(super) struct Mentions {
     pub all: bool,
@@ -70,7 +71,8 @@ impl Part {
         Arc::new(Part { mentions: Mentions::default(), ..self.clone() })
     }
 
-    /// Returns the escaped title between `open` and `close`, or an empty string if there is no title.
+    /// Returns the title, escaped for `markup` and enclosed in the delimiters `open` and `close`. Returns an empty
+    /// string if there is no title.
     pub fn heading(&self, markup: Markup, open: &str, close: &str) -> String {
         if self.title.is_empty() { String::new() } else { format!("{open}{}{close}", markup.escape(&self.title)) }
     }
@@ -81,7 +83,7 @@ impl Mentions {
         !self.all && self.users.is_empty() && self.mobiles.is_empty()
     }
 
-    /// Returns the union of the mentions of `parts`.
+    /// Collects everybody who is mentioned in any of `parts`, the notifications that share one chat message.
     pub fn of(parts: &[Arc<Part>]) -> Self {
         let union = |ids: fn(&Mentions) -> &Vec<String>| {
             let mut all: Vec<String> = parts.iter().flat_map(|part| ids(&part.mentions)).cloned().collect();
@@ -94,8 +96,8 @@ impl Mentions {
         Mentions { all, users: union(|mentions| &mentions.users), mobiles: union(|mentions| &mentions.mobiles) }
     }
 
-    /// Formats each mentioned id with `tag`, and joins the results with spaces. `everybody` is the id that mentions all
-    /// members, if the chat needs one in the text.
+    /// Writes the mentions as text: formats each id with `tag`, and joins the results with spaces. `everybody` is the
+    /// service's special id for "all members". It is added if all members are to be mentioned.
     pub fn tags(&self, everybody: Option<&str>, tag: impl Fn(&str) -> String) -> String {
         let ids = self.users.iter().chain(&self.mobiles).map(String::as_str);
         let everybody = if self.all { everybody } else { None };
@@ -142,8 +144,8 @@ impl<'a> Composer<'a> {
         Arc::new(part)
     }
 
-    /// Renders the templates `sources`, and returns the valid user ids in their output. A mention of `all`, and a
-    /// warning about dropped ids, are recorded in `part`.
+    /// Renders `sources`, the templates of the configuration key `field`, and returns the valid ids of the users to
+    /// mention. The id `all` sets a flag in `part` instead, and a dropped id adds a warning to `part`.
     fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
         let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
         let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
@@ -183,8 +185,8 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// Returns the substitute text for the notification's plainer form, shortened to fit. `None` for
-    /// `Form::Configured`.
+    /// Returns the plain list of alerts or the single line that is sent after the chat has refused the configured text,
+    /// shortened until `fits` accepts it. Returns `None` if this attempt sends the configured text.
     fn substitute_for_form(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
         let markup = self.service.markup();
         let text = markup.escape(&SubstituteText::Alerts.in_form(self.notification)?);
@@ -198,8 +200,8 @@ impl<'a> Composer<'a> {
         Some(self.truncated(&text, 0, fits, part))
     }
 
-    /// Renders the built-in text for as many whole alerts as fit. That is safe because the built-in texts count no
-    /// alerts.
+    /// Renders the default template for as many whole alerts as fit into a chat message. Leaving alerts out makes
+    /// nothing in the text false, because the default templates print no count of alerts.
     fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);
@@ -267,8 +269,8 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// Returns the longest beginning of `text` that fits, followed by a link to all alerts. `left_out` is the number of
-    /// alerts that `text` omits.
+    /// Returns the longest beginning of `text` that fits into a chat message, followed by a link to all alerts.
+    /// `left_out` is the number of alerts that `text` already omits; the link then reads "… and N more".
     fn truncated(&self, text: &str, left_out: usize, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         part.warnings.push("Truncated text".to_owned());
         let syntax = Syntax::Chat(self.service.markup());
@@ -331,7 +333,8 @@ impl<'a> Composer<'a> {
     }
 }
 
-/// Returns a hash that identifies the notification's group and the integration with these `options`.
+/// Returns a hash that identifies where a notification comes from: its alert group, its receiver, and the integration,
+/// which is recognised by its `options`.
 pub(super) fn origin(options: &Options, notification: &Notification) -> u64 {
     let Options { keys, text, message_type, mention_mobiles, room_id, .. } = options;
     let settings =
@@ -340,14 +343,16 @@ pub(super) fn origin(options: &Options, notification: &Notification) -> u64 {
     texts.fold(keys.max_alerts, |seed, text| xxh64(text.as_bytes(), seed))
 }
 
-/// Returns the idempotency key of the message with these `parts`, by which a service recognises a retry.
+/// Returns the idempotency key of a chat message, by which the service recognises a retry. It is a hash of the keys of
+/// `parts`, the notifications in the message.
 pub(super) fn message_id(parts: &[Arc<Part>]) -> String {
     let mut id = key_hash(&join(parts.iter().map(|part| part.id.clone()), " "));
     id.truncate(32);
     id
 }
 
-/// Returns a one-line subject for a message: that of one part, preferably a firing one, and the number of other parts.
+/// Returns a one-line subject for a message that merges the notifications `parts`. It is the subject of one of them,
+/// preferably a firing one, followed by `(+N)` if there are N others.
 pub(super) fn subject(parts: &[Arc<Part>]) -> String {
     let first = parts.iter().min_by_key(|part| (!part.is_firing, &part.subject)).map_or("", |part| &part.subject);
     if parts.len() > 1 { format!("{first} (+{})", parts.len() - 1) } else { first.to_owned() }
@@ -362,8 +367,8 @@ fn one_line(text: &str) -> String {
     truncate_bytes(&text.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_BYTES_MAX).0
 }
 
-/// Returns a copy of `notification` with the mention tags in its labels and annotations disabled, because user-defined
-/// templates may not escape values.
+/// Returns a copy of `notification` in which the mention tags in labels and annotations are disabled. A user's template
+/// may insert these values unescaped, which would let an alert ping people.
 fn without_mentions(notification: &Notification) -> Notification {
     let disable =
         |text: &str| MENTION_TAGS.iter().fold(text.to_owned(), |text, (tag, disabled)| text.replace(tag, disabled));

@@ -1,4 +1,4 @@
-//! The DingTalk integration: a custom robot of a group.
+//! The DingTalk integration: posts notifications to a group chat through the webhook of a custom robot.
 
 use std::{sync::Arc, time::Duration};
 

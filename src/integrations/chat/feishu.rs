@@ -1,4 +1,4 @@
-//! The Feishu and Lark integration: a custom bot of a group.
+//! The Feishu and Lark integration: posts notifications to a group chat through the webhook of a custom bot.
 
 use std::{sync::Arc, time::Duration};
 
@@ -150,8 +150,8 @@ fn card(parts: &[Arc<Part>]) -> Value {
     json!({"msg_type": "interactive", "card": card})
 }
 
-/// Returns the signature for a request. Unlike at DingTalk, the timestamp and secret form the HMAC key, and the signed
-/// message is empty.
+/// Returns the signature that authenticates a request to a Feishu bot. The timestamp and `secret` together form the
+/// HMAC key, and the signed data is the empty string. DingTalk signs differently.
 fn signature(timestamp_seconds: i64, secret: &str) -> String {
     robot::sign(&format!("{timestamp_seconds}\n{secret}"), "")
 }

@@ -1,4 +1,4 @@
-//! The Google Chat integration: a webhook of a space.
+//! The Google Chat integration: posts notifications to a space (a chat room) through its incoming webhook.
 
 use std::sync::Arc;
 
@@ -83,7 +83,8 @@ impl Service for GoogleChat {
         body(parts).to_string().len() <= BODY_BYTES_MAX
     }
 
-    /// Returns the URL without its query. The webhooks of a space share one rate limit, and differ only in the query.
+    /// Returns the key under which messages are rate-limited: the webhook URL without its query. All webhooks of one
+    /// Google Chat space share a rate limit, and their URLs differ only in the query.
     fn address(&self, destination: &Destination) -> String {
         destination.url.split('?').next().unwrap_or_default().to_owned()
     }

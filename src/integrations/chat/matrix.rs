@@ -123,7 +123,8 @@ impl Service for Matrix {
         content(parts).to_string().len() <= CONTENT_BYTES_MAX
     }
 
-    /// Returns the homeserver and access token, because the rate limit applies to the account across all its rooms.
+    /// Returns the key under which messages are rate-limited: the homeserver and the access token. Matrix limits an
+    /// account across all its rooms.
     fn address(&self, destination: &Destination) -> String {
         format!("{} {}", destination.url, destination.secret)
     }
@@ -174,8 +175,8 @@ impl Account<'_> {
         Ok(Some(self.to.thread.clone().unwrap_or(event)))
     }
 
-    /// Returns the id of the destination room. An alias is resolved each time, because it moves when its room is
-    /// upgraded.
+    /// Returns the id of the room to post in. A room alias is looked up anew for each message, because it points to
+    /// another room after a room upgrade.
     async fn room_id(&self) -> Result<String, NotifyError> {
         if !self.to.room.starts_with('#') || self.sender.is_dry_run() {
             return Ok(self.to.room.clone());

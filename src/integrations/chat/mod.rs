@@ -39,7 +39,8 @@ use crate::{
     net::settings::{HttpConfig, SecretSource, client::http_config, http::Http},
 };
 
-/// The keys in a group's receiver data for the id of its thread, and for the room that contains the thread.
+/// The key under which a group's chat thread id is stored in its notification log entry. `ROOM` is the key for the room
+/// that contains the thread.
 const THREAD: &str = "thread";
 const ROOM: &str = "room";
 
@@ -94,7 +95,7 @@ impl Options {
     }
 }
 
-/// The notifier for one entry of a chat's `NAME_configs`.
+/// The notifier for one configured chat integration, such as an entry of `dingtalk_configs` or `matrix_configs`.
 struct Chat {
     service: Box<dyn Service>,
     options: Options,
@@ -102,8 +103,8 @@ struct Chat {
     http: Arc<HttpConfig>,
     clock: Clock,
     pacers: Pacers,
-    /// The pacer that was used last. With it, a notification that has to wait is turned away without reading the URL's
-    /// file.
+    /// The rate limiter that this integration used last. Rate limiters are looked up by URL, which may be in a file.
+    /// Asking this one first avoids reading that file for a notification that has to wait anyway.
     last_pacer: Mutex<Option<Arc<Pacer>>>,
 }
 
@@ -211,8 +212,8 @@ impl Chat {
         Some(pacer)
     }
 
-    /// Sends `parts` as one message. If the service refuses its thread or its mentions, sends it once more without
-    /// them.
+    /// Sends the rendered notifications `parts` as one chat message. If the service refuses the message's thread or its
+    /// mentions, sends the message once more without them.
     async fn send(&self, pacer: &Pacer, destination: &Destination, parts: &[Arc<Part>]) -> SendResult {
         let Refusal { error, remedy } = match self.request(destination, parts).await {
             Ok(thread) => return Ok(thread),

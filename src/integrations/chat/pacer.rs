@@ -1,13 +1,14 @@
-//! Keeps the messages to one chat address below the service's rate limit, and merges notifications into shared
-//! messages.
+//! Keeps the messages to one chat webhook or account below the service's rate limit, and merges notifications into
+//! shared messages.
 //!
 //! Requests are evenly spaced, and each node of a cluster uses an equal share of the rate. So the limit holds without
 //! coordination, also during a partition, and a restart adds at most one message.
 //!
 //! Notifications do not queue here. Before each request there is a short *round*, which admits as many notifications as
-//! one message can carry. The others sleep in the dispatcher until the next round. They have not claimed the sending
-//! from their peers and hold no rendered content, so a peer can take them over, and a new silence still applies. An
-//! admitted notification first coordinates with the peers, and then [submits](Pacer::submit) its rendered *part*.
+//! one message can carry. The others sleep in the dispatcher until the next round. They are not rendered yet, and the
+//! peers have not been told that this node sends them. So a peer can take them over, and a new silence still applies.
+//! An admitted notification first coordinates with the peers, and then [submits](Pacer::submit) its rendered text,
+//! which becomes one part of the message.
 
 use std::{
     collections::HashMap,
@@ -31,39 +32,45 @@ use crate::{
     integrations::{FailureReason, NotifyError, common::http_status},
 };
 
-/// The interval over which a minute's messages are spread: a minute, plus a margin for requests that are delayed in
-/// transit. Without the margin, each node could get one more message into the service's minute.
+/// The period over which one minute's quota of messages is spread. It is longer than a minute, because a request that
+/// is delayed in transit could otherwise fall into the service's next minute and exceed the limit there.
 const WINDOW: Duration = Duration::from_secs(63);
-/// The length of a round, which is the time during which notifications are admitted to the next message.
+/// The length of an admission round: the short window in which notifications are accepted for the next chat message.
 const ROUND: Duration = Duration::from_millis(250);
-/// The time that a message waits for more parts. It covers a round, and the time to coordinate with the peers.
+/// How long a new chat message waits for more notifications to join it before it is sent. The time covers the window in
+/// which notifications are admitted ([`ROUND`]) and their coordination with the peers.
 const GATHER: Duration = Duration::from_millis(500);
-/// The maximum time by which the next free request may lag behind the next round. Beyond it, the round is postponed.
+/// The maximum time from admitting notifications to the moment at which the rate limit allows their request. If earlier
+/// requests are booked further ahead than this, the next admissions are postponed.
 const LAG_MAX: Duration = Duration::from_secs(1);
-/// The maximum time that an attempt waits for its request before it fails. This also bounds the number of open
-/// messages.
+/// The longest that a delivery attempt waits for the rate limit to allow its request. If the wait would be longer, the
+/// attempt fails. This also bounds the number of unsent messages.
 const WAIT_MAX: Duration = WINDOW;
-/// The longest pause that a service can ask for. It is the length of DingTalk's block.
+/// The longest pause in sending that is honoured after a rate-limit error. DingTalk blocks a robot for this long.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
-/// The longest request interval that is learned from the waits that a server demands.
+/// The longest interval between requests that is adopted from a server's rate-limit errors. If an error implies a
+/// longer interval, sending pauses once, but does not slow down.
 const LEARNED_MAX: Duration = Duration::from_secs(30);
-/// The time for which a learned interval applies after the server's last demand.
+/// How long sending stays slowed down to the rate that a server's last rate-limit error implied.
 const LEARNED_FOR: Duration = Duration::from_mins(30);
-/// The maximum number of parts in one message. It is less than the number of concurrent attempts per integration.
+/// The maximum number of notifications that are merged into one chat message. It is less than the number of attempts
+/// that one integration may run at once.
 const PARTS_MAX: usize = 50;
-/// The maximum number of entries in [`State::halves`].
+/// The maximum number of alert groups in [`State::halves`], which remembers how refused messages were split for their
+/// retries.
 const HALVES_MAX: usize = 1024;
 
 /// The result of sending a message. On success it has the id of the message's thread, if there is one.
 pub(super) type SendResult = Result<Option<String>, NotifyError>;
 type SendFuture = BoxFuture<'static, SendResult>;
 
-/// The rate limiters of all chat addresses. There is one instance per process, so that they survive reloads. Clones
-/// share the state.
+/// The rate limiters of all chat webhooks and accounts. There is one instance per process, so that they survive
+/// reloads. Clones share the state.
 #[derive(Clone, Default)]
 pub struct Pacers(Arc<Mutex<HashMap<String, Arc<Pacer>>>>);
 
-/// The rate limiter for one chat address.
+/// The rate limiter for one chat webhook or account. It spaces the requests evenly, and merges notifications that are
+/// ready at the same time into one message.
 pub(super) struct Pacer {
     clock: Clock,
     messages_per_minute: u32,
@@ -74,7 +81,8 @@ pub(super) struct Pacer {
 struct State {
     /// The minimum time between two requests of this node.
     interval: Duration,
-    /// The request interval that was learned from the server's waits, and the time at which it expires.
+    /// The interval between requests that the server's last rate-limit error implied, and the time until which it
+    /// applies.
     learned: Option<(Duration, Instant)>,
     accepted_at: Option<Instant>,
     next_request_at: Instant,
@@ -83,30 +91,32 @@ struct State {
     paused_until: Instant,
     round: Option<Round>,
     open: Vec<OpenMessage>,
-    /// For each group of a refused message, by [`Part::origin`], the id of the half that it was put in. See
-    /// [`Pacer::split`].
+    /// A merged message that the service refuses is split into two halves, which are retried separately
+    /// ([`Pacer::split`]). This maps each affected alert group, by its [`Part::origin`], to the id of its half.
     halves: HashMap<u64, u64>,
     splits: u64,
 }
 
-/// Parts with equal keys can share a message.
+/// Decides which notifications may be merged into one chat message: only those with equal keys.
 #[derive(PartialEq)]
 struct MergeKey {
     destination: Destination,
     half: Option<u64>,
 }
 
-/// A short window before a request, in which notifications with the same `key` are admitted to one message.
+/// A short time window before a request, in which notifications are admitted to the next chat message. Only those whose
+/// `key` equals the round's can join.
 struct Round {
     until: Instant,
     key: MergeKey,
-    /// The admitted parts, which serve only to measure the message's size. Each attempt renders its part again after it
-    /// has coordinated with the peers.
+    /// The rendered notifications that this round has admitted. They only serve to measure the message's size: each is
+    /// rendered again for sending, after the node has coordinated with its peers.
     parts: Vec<Arc<Part>>,
 }
 
-/// A message that is not sent yet and still accepts parts. It holds only weak references, and the attempts own the
-/// parts and the request. So a cancelled attempt withdraws its part, and the last one to go cancels the request.
+/// A chat message that is not sent yet, and that more notifications can still join. It holds only weak references to
+/// them and to its request; the delivery attempts own both. So a cancelled attempt withdraws its notification, and the
+/// request is cancelled when no attempt is left.
 struct OpenMessage {
     at: Instant,
     key: MergeKey,
@@ -156,9 +166,9 @@ impl Pacer {
         }
     }
 
-    /// Checks that a round of admissions is open or can start. Otherwise fails with the time at which to ask again. A
-    /// retry may start a round a little later than a first attempt, so that groups that keep failing do not use up the
-    /// rate.
+    /// Checks whether the rate limit lets notifications be admitted to a message now. If not, fails with the time at
+    /// which to ask again. Retries wait slightly longer than first attempts, so that alert groups that keep failing do
+    /// not use up the rate.
     pub fn check_open(&self, is_retry: bool) -> Result<(), Instant> {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
@@ -171,8 +181,9 @@ impl Pacer {
         }
     }
 
-    /// Admits a notification to the next message, or fails with the start time of the next round. `part` renders the
-    /// notification, to measure whether it fits.
+    /// Admits a notification to the next chat message, or fails with the time at which to ask again. `part` renders the
+    /// notification, to measure whether it fits. `origin` identifies its alert group, and `nodes` is the number of
+    /// nodes that share the rate limit.
     pub fn admit(
         &self,
         service: &dyn Service,
@@ -216,7 +227,8 @@ impl Pacer {
         Err(state.next_round_at)
     }
 
-    /// Adds `part` to an open message, or opens a new message that `send` will send. Waits for that message's result.
+    /// Adds the rendered notification `part` to a message that is waiting to be sent, and waits for that message's
+    /// result. If no message can take it, starts a new one, and calls `send` for it when the rate limit allows.
     pub async fn submit(
         self: &Arc<Self>,
         service: &dyn Service,
@@ -249,15 +261,15 @@ impl Pacer {
         outcome.await
     }
 
-    /// Waits until one more request may be sent.
+    /// Waits until the rate limit allows one more request, and reserves that request for the caller.
     pub async fn next_request(&self) -> Result<(), NotifyError> {
         let at = self.state.lock().book_request(self.clock.monotonic())?;
         sleep_until(at).await;
         self.check_not_paused()
     }
 
-    /// Splits the `parts` of a refused message into two halves, whose retries never share a message. Repeated splits
-    /// isolate the part that causes the refusal.
+    /// Splits `parts`, the notifications of a refused message, into two halves that are retried in separate messages.
+    /// Repeated splits isolate the notification that causes the refusal.
     pub fn split(&self, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         if state.halves.len() >= HALVES_MAX {
@@ -284,8 +296,9 @@ impl Pacer {
         outcome
     }
 
-    /// Updates the state after a request. Success clears the splits of `parts`. A rate-limit error pauses the address
-    /// for as long as the service demands.
+    /// Updates the rate limiter with the `outcome` of a request. After a success, the groups of the notifications
+    /// `parts` may again be merged with any others. A rate-limit error pauses sending for as long as the service
+    /// demands.
     fn record_outcome(&self, outcome: &SendResult, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
@@ -321,8 +334,8 @@ impl Pacer {
 }
 
 impl State {
-    /// Returns the open round, or `None` if a new one can start now. Otherwise fails with the start time of the next
-    /// round.
+    /// Returns the current round, the short window in which notifications are admitted to the next message. Returns
+    /// `None` if no round is open but one may start now. Fails with the next round's start time if it is too early.
     fn current_round(&mut self, now: Instant) -> Result<Option<&mut Round>, Instant> {
         self.round.take_if(|round| round.until <= now);
         if self.round.is_none() && now < self.next_round_at { Err(self.next_round_at) } else { Ok(self.round.as_mut()) }
@@ -332,8 +345,8 @@ impl State {
         MergeKey { destination, half: self.halves.get(&origin).copied() }
     }
 
-    /// Reserves the first free time slot for a request, at `earliest` or later. Fails if the wait would exceed
-    /// [`WAIT_MAX`].
+    /// Reserves and returns the first time, at `earliest` or later, at which the rate limit allows a request. Fails if
+    /// the wait would exceed [`WAIT_MAX`].
     fn book_request(&mut self, earliest: Instant) -> Result<Instant, NotifyError> {
         let at = self.next_request_at.max(earliest);
         if at > earliest + WAIT_MAX {
@@ -360,8 +373,8 @@ impl OpenMessage {
         self.parts.iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Adds `part` to this message, and returns the future of the message's result. Returns `None` if the part does not
-    /// fit, or if the message was cancelled.
+    /// Adds the rendered notification `part` to this unsent message, and returns a future for the result of sending it.
+    /// Returns `None` if `part` does not fit, or if the message was cancelled.
     fn join(&mut self, service: &dyn Service, part: &Arc<Part>) -> Option<Shared<SendFuture>> {
         let outcome = self.outcome.as_ref()?;
         let mut parts = self.live_parts();

@@ -21,8 +21,8 @@ use crate::{
     },
 };
 
-/// The JSON fields with the error code and its message: those of DingTalk and WeCom, of Feishu, and of Feishu's older
-/// API.
+/// The names of the JSON fields that hold the error code and the error text in a robot's response. The pairs are for
+/// DingTalk and WeCom, for Feishu, and for Feishu's older API.
 const CODE_FIELDS: [(&str, &str); 3] = [("errcode", "errmsg"), ("code", "msg"), ("StatusCode", "StatusMessage")];
 /// The header that Feishu sends in place of `Retry-After`.
 const RESET_HEADER: &str = "x-ogw-ratelimit-reset";
@@ -48,7 +48,8 @@ pub(super) enum Cause {
     Other,
 }
 
-/// Checks `message_type`, and gives plain text messages a default `text` without markup.
+/// Checks that `message_type` is one of the types `allowed` for the integration `name`. For the type `text`, also
+/// replaces the default template in `text` with one that has no markup.
 pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text: &mut String) -> Result<(), Stop> {
     if message_type == "text" && *text == format!("{{{{ template \"{name}.default.text\" . }}}}") {
         *text = default_template!("chat.default.text");
@@ -65,8 +66,8 @@ pub(super) fn sign(key: &str, message: &str) -> String {
     BASE64_STANDARD.encode(mac.chain_update(message).finalize().into_bytes())
 }
 
-/// Sends `request` to a robot, and checks the result code in the response. `cause` classifies an error code, and gets
-/// the error message in lower case.
+/// Sends `request` to a chat robot, and checks the result code in the response. The callback `cause` says what an error
+/// means for this service, given its code and its text in lower case.
 pub(super) async fn send(
     sender: &Sender,
     request: Request,
@@ -92,8 +93,9 @@ pub(super) async fn send(
     Err(refusal(cause, error, &response, status.err()))
 }
 
-/// Sets the reason, retry policy and advice of `error` according to `cause`. If the cause is unknown, `status_error`
-/// takes precedence.
+/// Completes `error` for what the robot's error code means (`cause`): sets the failure reason, whether and when to
+/// retry, and advice for the operator. For an unknown code it prefers `status_error`, the error for a failing HTTP
+/// status.
 fn refusal(cause: Cause, error: NotifyError, response: &Response, status_error: Option<NotifyError>) -> Refusal {
     let error = match cause {
         Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },

@@ -1,4 +1,5 @@
-//! The trait that each chat service implements, and its types and helpers.
+//! The `Service` trait, which holds what differs between DingTalk, Feishu, WeCom, Matrix and Google Chat, and helpers
+//! for its implementations.
 
 use std::sync::Arc;
 
@@ -26,23 +27,25 @@ pub(super) trait Service: Send + Sync + 'static {
 
     fn markup(&self) -> Markup;
 
-    /// Returns the number of messages per minute that all nodes together may send to one address.
+    /// Returns the number of messages per minute that all nodes together may send to one webhook or account.
     fn messages_per_minute(&self) -> u32;
 
-    /// Whether each server sets its own rate limit, which then has to be learned from the waits that it demands.
+    /// Whether the rate limit differs from server to server. The sending rate then adapts to the waits that the server
+    /// demands in its rate-limit errors.
     fn has_server_specific_limit(&self) -> bool {
         false
     }
 
-    /// Returns the key to which the rate limit applies. Destinations with the same key share one limit.
+    /// Returns a string that identifies what the service's rate limit applies to, by default the webhook URL.
+    /// Destinations with the same string share one limit.
     fn address(&self, destination: &Destination) -> String {
         destination.url.clone()
     }
 
-    /// Whether one message can carry these parts.
+    /// Whether the rendered notifications `parts` together fit into one message of this service.
     fn fits(&self, parts: &[Arc<Part>]) -> bool;
 
-    /// Whether the id is a valid user id. Services whose ids have a fixed format override this.
+    /// Whether the id is valid for mentioning a user. Services whose user ids have a fixed format override this.
     fn is_user_id(&self, _id: &str) -> bool {
         true
     }
@@ -51,13 +54,15 @@ pub(super) trait Service: Send + Sync + 'static {
         true
     }
 
-    /// Sends the parts as one message, and returns its thread if the service has threads.
+    /// Sends the rendered notifications `parts` as one message. Returns the id of the message's thread, if the service
+    /// has threads.
     fn send<'a>(&'a self, sender: &'a Sender, to: &'a Destination, parts: &'a [Arc<Part>]) -> Sending<'a>;
 }
 
 pub(super) type Sending<'a> = BoxFuture<'a, Result<Option<String>, Refusal>>;
 
-/// Where and how a message is sent. Only parts with equal destinations are merged.
+/// Where and how a chat message is sent. Notifications are merged into one message only if their destinations are
+/// equal.
 #[derive(Clone, PartialEq)]
 pub(super) struct Destination {
     pub url: String,
@@ -77,7 +82,7 @@ pub(super) struct Refusal {
     pub remedy: Option<Remedy>,
 }
 
-/// A change after which the service may accept a refused message.
+/// A change to a refused chat message that may get it accepted: dropping its mentions, or starting a new thread.
 #[derive(Clone, Copy)]
 pub(super) enum Remedy {
     NoMentions,
@@ -120,7 +125,8 @@ pub(super) fn json_of(response: &Response) -> Value {
     serde_json::from_slice(&response.body).unwrap_or_default()
 }
 
-/// Returns the error for a 2xx response without the `field` that confirms delivery, such as a proxy's login page.
+/// Returns the error for a 2xx response that lacks the `field` that confirms delivery. Such a response may be a proxy's
+/// login page, for example.
 pub(super) fn unconfirmed(response: &Response, field: &str) -> NotifyError {
     http_status::unreadable(&format!("the response has no {field}: {}", String::from_utf8_lossy(&response.body)))
 }

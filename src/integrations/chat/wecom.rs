@@ -1,4 +1,5 @@
-//! The WeCom integration: a robot of a group. WeCom applications are in `wechat`.
+//! The WeCom integration: posts notifications to a group chat through the webhook of a group robot. Sending as a WeCom
+//! application is a separate integration, `wechat`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -157,7 +158,8 @@ impl Service for WeCom {
     }
 }
 
-/// Returns the time to wait if the error `code` means too many calls per minute or too many concurrent calls.
+/// Returns how long to pause if WeCom's error `code` means too many calls per minute or too many concurrent calls.
+/// Returns `None` for any other code.
 pub(crate) fn rate_limit(code: i64) -> Option<Duration> {
     match code {
         45_009 => Some(Duration::from_secs(60)),

@@ -1,4 +1,4 @@
-//! Builds vendor URLs from a configured base, whose own path and query are kept.
+//! Builds the URLs of a service's API from a configured base URL, keeping the base's own path and query.
 
 use percent_encoding::percent_decode_str;
 use url::form_urlencoded;
@@ -7,7 +7,8 @@ use crate::go::url::{Parts, escape_path};
 
 pub use crate::go::url::escape_segment;
 
-/// The minimum length of a path segment or query value that is redacted as a token. Shorter ones are ordinary words.
+/// The length from which a path segment or query value of a URL is taken for a secret token, and is redacted from
+/// errors. Shorter ones are taken for ordinary words.
 const TOKEN_BYTES_MIN: usize = 16;
 
 /// Inserts `path`, which must be escaped already, between the path and the query of the URL `base`. Repeated slashes
@@ -47,8 +48,8 @@ pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// Returns the strings to redact for `url`: the whole URL, its path with the query, its password, and each part that
-/// looks like a token, both encoded and decoded.
+/// Returns the strings that must be redacted from errors to keep `url` secret: the whole URL, its path with the query,
+/// its password, and each part that looks like a token, both encoded and decoded.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
     // Not `Parts::split`: the secrets of a URL with a missing or malformed scheme must be found too.

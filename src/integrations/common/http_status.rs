@@ -16,23 +16,25 @@ const DETAIL_BYTES_MAX: usize = 8 << 10;
 /// The cap on the wait that a `Retry-After` header can ask for.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 
-/// The minimum wait after a 429. Vendors count in whole seconds, from a starting point that the client does not know.
+/// The minimum wait before a retry after status 429. It exceeds one second, because services count requests per whole
+/// second, and the client does not know when such a second begins.
 const RATE_LIMIT_WAIT_MIN: Duration = Duration::from_secs(2);
 
-/// Checks the status of `response`. 2xx is success. 429, 5xx and `retry_codes` are retried, and any other status is
-/// not. A 429 that is not in `retry_codes` counts as a failed notification although it is retried.
+/// Turns the status of `response` into the result of a delivery attempt. 2xx is success. 429, 5xx and `retry_codes` are
+/// retried, and any other status is not. A 429 that is not in `retry_codes` also counts as a failed notification in the
+/// metrics.
 ///
 /// # Errors
-/// The status is not 2xx (`unexpected status code N: <body>`), or a redirect has lost the message.
+/// The status is not 2xx (`unexpected status code N: <body>`), or a redirect kept the body from being delivered.
 pub fn check(response: &Response, retry_codes: &[u16], now: Time) -> Result<(), NotifyError> {
     check_with(response, retry_codes, now, |_| String::new())
 }
 
-/// Like [`check`], but `detail` extracts the vendor's error message from the response. If that is empty, the body is
-/// quoted.
+/// Like [`check`], but the error quotes the service's own message, which `detail` extracts from the response. If that
+/// message is empty, the error quotes the body.
 ///
 /// # Errors
-/// The status is not 2xx (`unexpected status code N: <detail>`), or a redirect has lost the message.
+/// The status is not 2xx (`unexpected status code N: <detail>`), or a redirect kept the body from being delivered.
 pub fn check_with(
     response: &Response,
     retry_codes: &[u16],
@@ -76,8 +78,8 @@ pub fn unexpected_status(response: &Response, reason: &str) -> String {
     }
 }
 
-/// Returns `reason`, or the response body if `reason` is empty, truncated for an error message. The body is needed
-/// because a gateway in front of a service does not use the service's error format.
+/// Returns the text to quote in an error, truncated: the service's own error message `reason`, or the response body if
+/// `reason` is empty. That happens when a gateway in front of the service responds in its own format.
 #[must_use]
 pub fn reason_or_body(response: &Response, reason: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
@@ -137,7 +139,8 @@ pub fn retry_after(response: &Response, now: Time) -> Option<Duration> {
     Some(wait.min(RETRY_AFTER_MAX))
 }
 
-/// Converts the error of a request that got no response. It is retried unless the URL is invalid.
+/// Converts the HTTP client's `error` for a request without a response into the error of a delivery attempt. The
+/// attempt is retried unless the URL is invalid.
 #[must_use]
 pub fn no_answer(error: HttpError) -> NotifyError {
     NotifyError {

@@ -11,7 +11,8 @@ use crate::{
     },
 };
 
-/// The values that every integration inherits, whatever its own keys in `global` are.
+/// What every kind of integration needs to complete its settings: the global `http_config`, and the folder against
+/// which relative paths are resolved.
 pub struct Shared<'a> {
     /// `global.http_config`, with its file paths already resolved.
     pub http: &'a Http,
@@ -20,8 +21,8 @@ pub struct Shared<'a> {
 }
 
 impl Shared<'_> {
-    /// Resolves the file paths in the integration's `own` `http_config`. If it has none, it gets a copy of the global
-    /// one. The two are never merged.
+    /// Completes `own`, an integration's `http_config`. If it is set, its relative file paths are resolved. If not, it
+    /// becomes a copy of the global `http_config`. The two are never merged.
     pub fn inherit_http(&self, own: &mut Option<Box<Http>>) {
         match own {
             Some(own) => own.join_paths(self.dir),
@@ -30,7 +31,8 @@ impl Shared<'_> {
     }
 }
 
-/// Sets `own` to the `global` URL if it is unset. Fails with the message `missing` if both are unset.
+/// If an integration's `own` URL is unset, copies the URL from the `global` section. Fails with the message `missing`
+/// if both are unset.
 pub fn inherit_url(own: &mut Option<HttpUrl>, global: &Option<HttpUrl>, missing: &str) -> Result<(), Stop> {
     if own.is_none() {
         own.clone_from(global);
@@ -54,16 +56,16 @@ pub fn inherit_base(own: &mut Option<HttpUrl>, global: &mut Option<HttpUrl>, mis
     Ok(())
 }
 
-/// Sets `own` to the `global` text if it is empty.
+/// If an integration's `own` value is empty, copies the value from the `global` section.
 pub fn inherit_text(own: &mut String, global: &String) {
     if own.is_empty() {
         own.clone_from(global);
     }
 }
 
-/// Inherits a secret, which is a pair of inline value and file name, from `global`. Returns whether `own` has a secret
-/// afterwards. If either half of `own` is set, nothing is inherited, because notifications could otherwise go to
-/// another account.
+/// Copies a secret from the `global` section unless the integration sets its `own`. Each is a pair of inline value and
+/// file name. If `own` has either of the two, nothing is copied, because notifications could otherwise go to another
+/// account. Returns whether `own` has a secret afterwards.
 pub fn inherit_secret(own: (&mut SecretText, &mut String), global: (&SecretText, &String)) -> bool {
     let (secret, file) = own;
     let (global_secret, global_file) = global;

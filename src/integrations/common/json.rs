@@ -20,14 +20,14 @@ use crate::{alert::Labels, go::yaml::Payload};
 
 pub use crate::go::json::{is_plain, push_embedded, push_float, push_inner, push_text};
 
-/// Opens an object in `out`.
+/// Writes `{` to `out`, and returns a writer for the fields of that JSON object.
 #[must_use]
 pub fn object(out: &mut String) -> Object<'_> {
     out.push('{');
     Object { out, first: true }
 }
 
-/// Opens an array in `out`.
+/// Writes `[` to `out`, and returns a writer for the elements of that JSON array.
 #[must_use]
 pub fn array(out: &mut String) -> Array<'_> {
     out.push('[');
@@ -52,7 +52,7 @@ pub fn try_body<E>(capacity: usize, write: impl FnOnce(&mut String) -> Result<()
     written.map(|()| body)
 }
 
-/// A JSON object that is being written. For a type of value without a method of its own, use [`Object::key`].
+/// A writer for the fields of one JSON object. To write a value for whose type it has no method, use [`Object::key`].
 pub struct Object<'a> {
     out: &'a mut String,
     first: bool,

@@ -1,4 +1,5 @@
-//! Vendors' length limits: measuring and truncating a text in the vendor's unit.
+//! The length limits that services put on texts. Measures and truncates a text in the unit that the service counts,
+//! such as bytes or code points.
 
 use super::{
     json,
@@ -38,7 +39,8 @@ impl Limit {
         limit
     }
 
-    /// Returns an estimate of the most bytes that a text within this limit has. Longer texts are not worth trying.
+    /// Estimates the largest size in bytes that a text within this limit can have. It bounds the search for the longest
+    /// text that fits.
     #[must_use]
     pub fn bytes_max(self) -> usize {
         match self {
@@ -142,8 +144,8 @@ pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, 
     found
 }
 
-/// Like [`largest`], for a result that is probably small. It starts at 16, and never tries a count more than four times
-/// too large after that.
+/// Like [`largest`], but cheaper if the count is probably small. It first tries 16, 64, 256 and so on until a count
+/// does not fit, and then searches below that count.
 pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let mut counts =
         std::iter::successors(Some(16_usize), |count| count.checked_mul(4)).take_while(|count| *count < most);
@@ -239,8 +241,8 @@ pub fn without_markup(text: &str) -> String {
     out
 }
 
-/// Returns `html` with only as many links as fit a budget of `bytes` for their start tags. The other links are replaced
-/// by their text.
+/// Limits the links in `html`, so that their `<a …>` start tags take at most `bytes` in total. A link that does not fit
+/// is replaced by its text.
 #[must_use]
 pub fn with_links_within(html: &str, mut bytes: usize) -> String {
     let mut out = String::with_capacity(html.len());

@@ -1,5 +1,6 @@
 //! Escapes mentions and links in labels and annotations, so that an alert cannot notify a whole channel or show a
-//! misleading link. Only the built-in templates and substitute texts get the escaped values.
+//! misleading link. Only the default templates and the built-in fallback texts get the escaped values; users' templates
+//! do not.
 
 use crate::{
     alert::{Alert, Labels},
@@ -64,8 +65,8 @@ fn escape_text(text: &str) -> String {
     out + text.get(done..).unwrap_or_default()
 }
 
-/// Returns the offset after the first character of each mention or link in `text`. It finds `<!channel>`, `<@U1>`,
-/// `<http://…|…>`, `](http://…)` and `@everyone`.
+/// Finds the mentions and links in `text`, and returns for each the offset after its first character, where an
+/// invisible character can disable it. It finds `<!channel>`, `<@U1>`, `<http://…|…>`, `](http://…)` and `@everyone`.
 fn markup_offsets(text: &str) -> impl Iterator<Item = usize> {
     text.char_indices().filter_map(move |(at, c)| {
         let rest = text.get(at + 1..)?;

@@ -16,15 +16,16 @@ use crate::{
 
 const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// Returns the generic webhook message for the first `max_alerts` alerts, or for all if it is 0. The others are counted
-/// in `truncatedAlerts`. The common labels are those of the remaining alerts, but the status is that of all.
+/// Returns the standard webhook JSON for the first `max_alerts` alerts, or for all if `max_alerts` is 0. The omitted
+/// alerts are counted in `truncatedAlerts`. The common labels come from the listed alerts only, but the status comes
+/// from all.
 #[must_use]
 pub fn generic(notification: &Notification, max_alerts: u64, version: &str) -> String {
     generic_listing(notification, max_alerts, usize::MAX, version, &[])
 }
 
-/// Like [`generic`], but the field `alerts` has at most `listed` alerts, which does not affect the other fields.
-/// `metadata` is added as an object unless it is empty.
+/// Returns the standard webhook JSON like [`generic`], but writes at most `listed` entries into its `alerts` array. The
+/// other fields ignore that limit. `metadata` becomes an extra object unless it is empty.
 #[must_use]
 pub fn generic_listing(
     notification: &Notification,
@@ -69,14 +70,15 @@ pub fn generic_listing(
     })
 }
 
-/// Prefetches the labels of the next alerts, so that their cache misses overlap.
+/// Loads the labels of the first few `alerts` into the CPU cache before they are serialised. Touching them all at once
+/// lets the cache misses overlap.
 fn read_ahead(alerts: &[Alert]) {
     let sum = |sum, alert: &Alert| sum ^ alert.labels.touch() ^ alert.annotations.touch();
     std::hint::black_box(alerts.iter().take(PREFETCH_BATCH).fold(0, sum));
 }
 
-/// Returns `notification` with only its first `max_alerts` alerts, or all if it is 0, for use in templates. Records the
-/// other alerts as cut.
+/// Applies `max_alerts` for templates: returns `notification` with only that many alerts, or with all if it is 0.
+/// Records in the notification which alerts the message leaves out.
 #[must_use]
 pub fn truncated(notification: &Notification, max_alerts: u64) -> Cow<'_, Notification> {
     match first_alerts(&notification.alerts, max_alerts) {
@@ -116,7 +118,8 @@ struct AlertWriter<'a> {
     origin: Option<Origin<'a>>,
 }
 
-/// The times and generator URL of the previous alert, and the byte range of their JSON in the output.
+/// The times and generator URL of the alert that was serialised last, and the position of their JSON in the output. If
+/// the next alert has the same values, that JSON is copied.
 struct Origin<'a> {
     zones: Zones,
     starts_at: Time,
@@ -220,8 +223,8 @@ fn push_fingerprint(out: &mut String, fingerprint: Fingerprint) {
     push_text(out, std::str::from_utf8(&fingerprint.digits()).unwrap_or_default());
 }
 
-/// Writes the labels or annotations that all `alerts` have in common. `of` selects which of the two. A missing name
-/// equals an empty value, as in Go's maps.
+/// Writes the labels or the annotations that all `alerts` have in common, as a JSON object. `of` picks an alert's
+/// labels or its annotations. A missing label counts as an empty value, as in Go's maps.
 fn push_common(out: &mut String, alerts: &[Alert], of: impl Fn(&Alert) -> &Labels) {
     let Some((first, others)) = alerts.split_first() else {
         out.push_str("{}");

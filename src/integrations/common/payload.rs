@@ -61,8 +61,9 @@ pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<
     }
 }
 
-/// Whether `text` is prose that only happens to parse as the map `value`, such as one line `Host: a` for each alert.
-/// The map would keep only the last alert. A text with braces or a YAML merge key is meant to be a map.
+/// Whether the rendered `text` is prose that only happens to parse as the YAML map `value`. An example is a line
+/// `Host: …` for each alert, of which the map would keep only the last. A text with braces or a YAML merge key is never
+/// prose.
 fn is_prose(text: &str, value: &Payload) -> bool {
     repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
 }

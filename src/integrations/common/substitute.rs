@@ -9,13 +9,13 @@ use crate::{
     template::TemplateError,
 };
 
-/// The maximum number of alerts that a substitute text lists.
+/// The maximum number of alerts in the built-in list that replaces a failed or refused message text.
 const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
 /// The annotations that describe an alert in a sentence, in order of preference.
 const SUMMARY_ANNOTATIONS: [&str; 3] = ["summary", "description", "message"];
-/// The fields that neither describe the problem nor add a recipient. A service may refuse any of them, so they are left
-/// empty in the plainest form, [`Form::Subject`].
+/// The message fields that neither describe the problem nor add a recipient. A service may refuse any of them, so they
+/// are left empty in the last, one-line resend of a refused message ([`Form::Subject`]).
 const DISPENSABLE: [&str; 22] = [
     "actions",
     "author_icon",
@@ -44,18 +44,20 @@ const DISPENSABLE: [&str; 22] = [
 /// The kind of text that replaces a field when its template fails or the service refuses the message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubstituteText {
-    /// One line that names the group.
+    /// The field is replaced by one line that names the alert group, such as `[FIRING:2] DiskFull`.
     Subject,
-    /// One line for each alert, followed by the reason for the substitution.
+    /// The field is replaced by one line for each alert, followed by the reason why the configured text is not used.
     Alerts,
-    /// An empty text if the template fails. A plainer [`Form`] keeps the configured text.
+    /// The field is left empty if its template fails. When a refused message is resent in a plainer [`Form`], the field
+    /// keeps its configured text.
     Nothing,
-    /// An empty text, both if the template fails and in [`Form::Subject`].
+    /// The field is left empty if its template fails, and also in the last, one-line resend of a refused message
+    /// ([`Form::Subject`]).
     Dispensable,
 }
 
 impl SubstituteText {
-    /// Returns the kind of substitute for the field named `field`.
+    /// Returns the kind of fallback text that suits the configuration key `field`, such as a subject line for `title`.
     #[must_use]
     pub fn of(field: &str) -> Self {
         match field {
@@ -66,8 +68,8 @@ impl SubstituteText {
         }
     }
 
-    /// Returns the text that replaces the field in `notification.form`, or `None` if that form keeps the configured
-    /// text.
+    /// Returns the text that replaces a field when a refused message is resent in the plainer `notification.form`.
+    /// Returns `None` if the field keeps its configured text.
     #[must_use]
     pub fn in_form(self, notification: &Notification) -> Option<String> {
         match (self, notification.form) {
@@ -79,7 +81,8 @@ impl SubstituteText {
         }
     }
 
-    /// Records the template `error` as a degradation of `notification`, and logs it the first time.
+    /// Records in `notification` that the template of `field` failed with `error`, so that the delivery counts as
+    /// degraded. Logs a warning unless the same failure is already recorded.
     pub fn note(self, notification: &Notification, integration: &str, field: &str, error: &TemplateError) {
         let degradation = format!("the template of {integration} {field} fails: {error}");
         let is_new = notification.degradations.note(Degradation::Template, degradation);
@@ -89,7 +92,8 @@ impl SubstituteText {
         }
     }
 
-    /// Records in `notification` which alerts this substitute omits. Call it if no other field lists the alerts.
+    /// Records in `notification` which alerts this fallback text leaves out. Call it if no other field of the message
+    /// lists the alerts.
     pub fn note_cut(self, notification: &Notification) {
         match (self, notification.form) {
             (SubstituteText::Alerts, Form::Subject) => notification.note_shortened(),

@@ -41,8 +41,8 @@ pub fn truncate_bytes(text: &str, limit: usize) -> (String, bool) {
     (text.get(..end).unwrap_or("").to_owned() + mark, true)
 }
 
-/// Escapes the metacharacters of regular expressions, like Go's `regexp.QuoteMeta`. Messages show receiver names in
-/// this form.
+/// Escapes the metacharacters of regular expressions, like Go's `regexp.QuoteMeta`. As in Alertmanager, templates and
+/// webhooks get the receiver's name escaped in this way.
 #[must_use]
 pub fn quote_meta(text: &str) -> std::borrow::Cow<'_, str> {
     let special = |c: char| r"\.+*?()|[]{}^$".contains(c);

@@ -163,8 +163,8 @@ impl IncidentIo {
     }
 }
 
-/// Returns the number of alerts to serialise: all, or as many as are certain to make the message too large. This avoids
-/// writing a huge message only to discard it.
+/// Returns how many alerts to serialise: all of them, or just enough to be sure that the message exceeds the size
+/// limit. This avoids writing a huge message only to discard it.
 fn alerts_worth_writing(notification: &Notification) -> usize {
     let mut bytes = 0;
     for (index, alert) in notification.alerts.iter().enumerate() {

@@ -60,13 +60,13 @@ use crate::{
 const SUMMARY_RUNES_MAX: usize = 255;
 const DESCRIPTION_RUNES_MAX: usize = 32767;
 const RETRY_CODES: &[u16] = &[429];
-/// The field that restricts who can see an issue. If it is configured, no issue is written without it.
+/// The name of the Jira field that restricts who can see an issue. If it is configured, no issue is written without it.
 const SECURITY: &str = "security";
-/// The fields that are never dropped when Jira refuses them. The first three are mandatory. A refused description is
-/// handled by resending in a plainer form.
+/// The issue fields that are never dropped from a request that Jira refuses. Jira requires the first three, and
+/// `security` keeps the issue private. A refused description is replaced by a plainer text instead.
 const KEPT_FIELDS: [&str; 5] = ["project", "issuetype", "summary", "description", SECURITY];
 const DONE: &str = "done";
-/// The key in a group's receiver data under which the key of its issue is stored.
+/// The name under which a group's Jira issue key, such as `OPS-12`, is stored in its notification log entry.
 const ISSUE: &str = "issueKey";
 
 structure! {
@@ -108,8 +108,8 @@ structure! {
     }
 }
 
-/// A Jira text field, configured either as a template string or as a map with `template` and `enable_update`. Keys that
-/// are omitted keep their previous values.
+/// A Jira issue's summary or description, configured either as a template string or as a map with `template` and
+/// `enable_update`. If the map omits `template`, the default template stays.
 #[derive(Clone, Debug, Default)]
 pub struct JiraField(pub JiraText);
 
@@ -245,7 +245,8 @@ struct ErrorReply {
 /// The fields of an issue by name, each as serialised JSON.
 type Fields<'a> = BTreeMap<&'a str, String>;
 
-/// The project, issue label and status of an alert group, by which its issue is found and transitioned.
+/// What is needed to find an alert group's Jira issue and to reopen or resolve it: the project, the label that marks
+/// the issue, and whether the group is firing.
 struct Group {
     project: String,
     label: String,
@@ -298,8 +299,8 @@ impl Jira {
         Ok(Receipt::default())
     }
 
-    /// Fetches the issue whose key is stored in `receiver_data`. Returns `None` unless it can be read and is still
-    /// open.
+    /// Fetches the group's issue by the issue key that an earlier notification stored in `receiver_data`. Returns
+    /// `None` unless the issue can be read and is still open.
     async fn remembered(&self, receiver_data: &ReceiverData) -> Option<Issue> {
         let Some(ReceiverValue::Text(key)) = receiver_data.get(ISSUE) else { return None };
         let url = address::join(&self.api_url, &format!("issue/{}", address::escape_segment(key)));
@@ -421,8 +422,8 @@ impl Jira {
         Ok(response)
     }
 
-    /// Returns the name of the configured transition that brings the state of `issue` in line with `group`. `None` if
-    /// the states match, or if no transition is configured.
+    /// Returns the name of the configured Jira transition that reopens or resolves `issue` to match the alert `group`.
+    /// Returns `None` if they already match, or if that transition is not configured.
     fn due_transition(&self, group: &Group, issue: &Issue) -> Option<&str> {
         let is_done = issue.status_category()? == DONE;
         let name = match (group.firing, is_done) {
@@ -447,8 +448,8 @@ impl Jira {
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
 
-    /// Renders the fields of the issue. `written` says whether to include the summary and the description. The
-    /// configured `fields` override the generated ones.
+    /// Renders the fields of the Jira issue. The summary and the description are each included only if `written`
+    /// returns true for their settings. The configured `fields` override the generated ones.
     fn fields(
         &self,
         render: &Render<'_>,

@@ -22,7 +22,8 @@ use crate::{
 
 /// The maximum size of the text after JSON escaping. Connectors accept 28 kB for the whole request.
 const TEXT_BYTES_MAX: usize = 20_000;
-/// Phrases in a response body that indicate a failure. A connector responds with 200 even if Teams fails.
+/// Phrases in a response body that indicate a failure. A Teams connector responds with 200 even if it could not deliver
+/// the message.
 const FAILURES: [&str; 2] = ["returned HTTP error", "delivery failed"];
 const RED: &str = "8C1A1A";
 const GREEN: &str = "2DC72D";

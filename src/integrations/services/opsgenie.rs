@@ -1,5 +1,5 @@
-//! The OpsGenie integration: an alert is created, updated and closed under the hash of the group key
-//! (tests/alertmanager/receivers.md).
+//! The OpsGenie integration: creates, updates and closes one OpsGenie alert for each group, identified by the hash of
+//! the group key (tests/alertmanager/receivers.md).
 
 use std::collections::BTreeMap;
 
@@ -159,7 +159,8 @@ struct Call {
     method: Method,
     /// The path relative to `api_url`.
     path: String,
-    /// Whether the path identifies an existing alert by its alias.
+    /// Whether the request's path refers to an existing OpsGenie alert by its alias, which is the hash of the group
+    /// key.
     by_alias: bool,
     body: String,
 }
@@ -250,7 +251,7 @@ impl OpsGenie {
         })
     }
 
-    /// Writes `details`: the common labels, overridden by the configured details.
+    /// Writes the OpsGenie alert's `details` object: the common labels, overridden by the configured details.
     fn write_details(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let mut details: std::collections::BTreeMap<&str, String> =
             render.common_labels().iter().map(|(name, value)| (name, value.to_owned())).collect();
@@ -303,8 +304,8 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// Adjusts the `error` of an update that follows the alert's creation. Part of the notification has been delivered by
-/// then, so the attempt must not be reported as not sent.
+/// Adjusts the `error` of an update request that follows the successful creation of the OpsGenie alert. Part of the
+/// notification has been delivered by then, so "not sent" becomes "possibly delivered".
 fn after_creation(error: NotifyError) -> NotifyError {
     match error.progress {
         Progress::NotSent => NotifyError { progress: Progress::Ambiguous, ..error },

@@ -44,7 +44,7 @@ const EVENT_BYTES_MAX: usize = 512_000;
 const SUMMARY_RUNES_MAX: usize = 1024;
 /// The severities that the API accepts, the most urgent first.
 const SEVERITIES: [&str; 4] = ["critical", "error", "warning", "info"];
-/// The source that is sent if the configured one renders empty. The API refuses an event without a source.
+/// The value of an event's `source` field if its template renders empty. PagerDuty refuses an event without a source.
 const NO_SOURCE: &str = "Alertmanager";
 const DETAILS_DROPPED: &str =
     "Custom details have been removed because the original event exceeds the maximum size of 512KB";
@@ -226,7 +226,8 @@ impl PagerDuty {
         })
     }
 
-    /// Renders `details`. If one value is too large, a notice replaces all of them.
+    /// Renders the event's custom `details`. If any value is too large, all details are replaced by a notice that they
+    /// were removed.
     fn details(&self, render: &Render<'_>) -> Result<Payload, NotifyError> {
         let mut details = Vec::new();
         for (name, value) in &self.config.details {
@@ -262,8 +263,9 @@ impl PagerDuty {
         })
     }
 
-    /// Renders the severity, and falls back to `error` if it is empty or invalid. The API refuses an empty severity,
-    /// which a template gives if it reads the common label of a group with mixed severities.
+    /// Renders the event's severity, and falls back to `error` if it is empty or invalid. PagerDuty refuses an empty
+    /// severity. A template that reads `.CommonLabels.severity` renders empty when the group's alerts differ in
+    /// severity.
     fn severity(&self, render: &Render<'_>) -> Result<&'static str, NotifyError> {
         let source = &self.config.severity;
         if !source.is_empty() && render.text("severity", source)?.trim().is_empty() {

@@ -112,7 +112,8 @@ impl Pushover {
         Ok(Receipt::default())
     }
 
-    /// Returns the request with `query` as a form body. It is used when non-ASCII text makes the URL too long.
+    /// Builds a request that carries the parameters `query` in a form body instead of the URL. It is used when
+    /// non-ASCII text would make the URL too long.
     fn form(&self, query: String) -> Request {
         let form = HeaderValue::from_static("application/x-www-form-urlencoded");
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, form)]);

@@ -2,8 +2,9 @@
 //! (tests/alertmanager/receivers.md).
 //!
 //! Later notifications of a group edit its first message (`update_message`), reply in its thread
-//! (`post_updates_to_thread`), or both. The log entry identifies that message by `threadTs` and `channelId`, as in
-//! Alertmanager. If it is deleted or too old, a new first message is posted; otherwise the group would stay silent.
+//! (`post_updates_to_thread`), or both. The notification log identifies that message by `threadTs` and `channelId`, as
+//! in Alertmanager. If the message is deleted or too old, a new first message is posted; otherwise the group would stay
+//! silent.
 
 use std::time::Duration;
 
@@ -48,7 +49,8 @@ const UPDATE_URL: &str = "https://slack.com/api/chat.update";
 const TITLE_RUNES_MAX: usize = 1024;
 /// The default of `mrkdwn_in`: the parts of the attachment in which Slack interprets markup.
 const MARKED_UP: [&str; 3] = ["fallback", "pretext", "text"];
-/// The keys in a group's receiver data for the timestamp and the channel of its first message.
+/// The key under which a group's notification log entry stores the timestamp of its first Slack message. Together with
+/// the channel, the timestamp identifies the message for edits and replies.
 const THREAD: &str = "threadTs";
 const CHANNEL: &str = "channelId";
 /// The error codes that mean that the group's first message can no longer be edited or replied to.
@@ -134,7 +136,8 @@ impl SlackConfig {
             .map_err(|stop| stop.at_key("http_config.authorization"))
     }
 
-    /// Makes the app token the `authorization` of the `http_config`, and `app_url` the URL to which messages are sent.
+    /// Sets this integration up to post as a Slack app: `app_token` becomes the bearer token of the `http_config`, and
+    /// `app_url` the URL to which messages are sent.
     fn use_app_token(&mut self, shared: &Shared<'_>) -> Result<(), Stop> {
         let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
         required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
@@ -303,10 +306,11 @@ struct Slack {
     url: SecretSource,
 }
 
-/// The timeout for marking the previous incident's message as resolved. It is short, because the peers learn of the new
-/// message's delivery only afterwards.
+/// The timeout for editing a group's old Slack message to "resolved", after a new incident got its own message. It is
+/// short, because the peers are told of the new message's delivery only after this edit.
 const PREVIOUS_EDIT_MAX: Duration = Duration::from_secs(3);
-/// The pause before that edit is retried. Slack accepts about one message a second in a channel.
+/// The pause before retrying the edit that marks a group's old Slack message as resolved. Slack accepts about one
+/// message a second in a channel.
 const PREVIOUS_EDIT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Identifies the first Slack message of a group, which later notifications edit or reply to.
@@ -379,8 +383,9 @@ impl Slack {
         Ok(Receipt { receiver_data: Some(receiver_data) })
     }
 
-    /// Updates the message or thread of the group's previous incident, so that it no longer shows as firing. A failure
-    /// is retried once and then only logged, because the new incident's message has been delivered.
+    /// Updates the group's previous Slack message or thread so that it no longer shows as firing, after new alerts got
+    /// a message of their own. A failure is retried once and then only logged, because the new message has been
+    /// delivered.
     async fn resolve_previous(&self, notification: &Notification) {
         let Some(first) = FirstMessage::of(&notification.receiver_data) else { return };
         let mut ends = Notification {
@@ -617,7 +622,8 @@ impl<'a> FirstMessage<'a> {
 }
 
 impl Refusal {
-    /// Classifies `error` by `answer`, which is Slack's error code or a response body that may contain one.
+    /// Wraps `error`, and notes whether Slack found the message too long or the channel unusable. `answer` is Slack's
+    /// error code, or a response body that may contain one.
     fn of(error: NotifyError, answer: &str) -> Self {
         let names = |codes: &[&str]| codes.iter().any(|code| answer.contains(code));
         Refusal { error, is_first_lost: false, is_too_long: names(&TOO_LONG), is_bad_channel: names(&BAD_CHANNEL) }

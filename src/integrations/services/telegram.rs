@@ -39,8 +39,9 @@ use crate::{
 
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
-/// The maximum total size of the link tags in a message. Telegram refuses about 9,500 bytes of entities
-/// (<https://github.com/tdlib/telegram-bot-api/issues/165>). The rest is left for bold text and the like.
+/// The maximum total size of the `<a>` tags in a message. Telegram refuses a message with about 9,500 bytes of
+/// formatting data (<https://github.com/tdlib/telegram-bot-api/issues/165>). The difference is left for bold text and
+/// the like.
 const LINK_BYTES_MAX: usize = 8500;
 
 structure! {

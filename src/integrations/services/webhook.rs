@@ -99,9 +99,9 @@ impl Webhook {
 
     /// Renders the URL and the body, and sends the request.
     ///
-    /// `cut_firing` is the first firing alert if `max_alerts` has removed all firing ones. A template may assume that
-    /// the status "firing" implies a firing alert. So a `payload` always sees that alert, and the URL's template sees
-    /// it if it fails without it.
+    /// `cut_firing` is set if `max_alerts` has removed every firing alert. It holds the first of them, and whether the
+    /// previous notification listed it. Templates may assume that the status "firing" implies a firing alert. So the
+    /// alert is added back for a `payload`, and for the URL's template if that fails without it.
     async fn post(
         &self,
         render: &mut Render<'_>,
@@ -140,8 +140,8 @@ impl Webhook {
     }
 }
 
-/// Returns the first firing alert if it is not among the first `kept` alerts, and whether the previous notification
-/// listed it as firing.
+/// Returns the first firing alert if `max_alerts` cuts it off, that is, if it is not among the first `kept` alerts. The
+/// flag says whether the previous notification already listed it as firing.
 fn cut_firing(notification: &Notification, kept: usize) -> Option<(&Alert, bool)> {
     let (index, alert) =
         notification.alerts.iter().enumerate().find(|(_, alert)| !alert.resolved_at(notification.now))?;

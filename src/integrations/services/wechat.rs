@@ -271,7 +271,8 @@ impl WeChat {
         })
     }
 
-    /// Writes the recipient fields. A failing template fails the message only if the other fields name no recipient.
+    /// Renders and writes the recipient fields `touser`, `toparty` and `totag`. If the template of one fails, the
+    /// message is still sent as long as another names a recipient.
     fn write_recipients(&self, render: &Render<'_>, root: &mut json::Object<'_>) -> Result<(), NotifyError> {
         let recipients = [
             ("touser", render.text("to_user", &self.config.to_user)),

@@ -24,7 +24,8 @@ pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     replaced
 }
 
-/// Returns the rest of `text` if it begins with `wanted`, in literal or escaped form.
+/// If `text` begins with `wanted`, returns what follows it. Each character of `wanted` may appear literally or as an
+/// escape sequence that `unescape` decodes.
 fn strip<'t>(text: &'t str, wanted: &str, unescape: Unescape) -> Option<&'t str> {
     wanted.chars().try_fold(text, |text, wanted| match unescape(text) {
         Some((found, rest)) if found == wanted => Some(rest),

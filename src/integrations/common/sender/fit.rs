@@ -1,4 +1,4 @@
-//! Keeps a rendered field within its service's limit.
+//! Renders a field of a message, and shortens it to the length that the receiving service accepts.
 
 use std::sync::OnceLock;
 
@@ -83,7 +83,8 @@ impl Render<'_> {
         Ok(shortened.unwrap_or_else(|| max_length.cut(&all.text)))
     }
 
-    /// Renders a field that lists the alerts. If a substitute text replaces it, records which alerts that text omits.
+    /// Renders `source`, the template of a `field` that lists the alerts. If the template fails or its text was
+    /// refused, returns a built-in fallback text, and records which alerts that text leaves out.
     ///
     /// # Errors
     /// Fails like [`Render::text`].
@@ -98,11 +99,12 @@ impl Render<'_> {
         self.rendered(field, source, is_html, FIELD_BYTES_MAX)
     }
 
-    /// Whether `source` should be rendered again with the new alerts first, before its `text` is truncated.
+    /// Decides whether to render the template `source` again with the new alerts first, so that they survive when its
+    /// overlong output `text` is truncated.
     ///
-    /// A template that picks one alert, as by `index .Alerts 0`, keeps the original order, because its text would
-    /// otherwise not match its title. Such a template is recognised by giving the same text without the other alerts,
-    /// or by fitting `max_length` after the reordering.
+    /// The answer is no for a template that shows only one alert, as with `index .Alerts 0`, because the text would
+    /// then not match its title. There are two signs of such a template: it gives the same text for the first alert
+    /// alone, or its text fits `max_length` after the reordering.
     fn needs_new_first(&self, source: &str, is_html: bool, text: &str, max_length: Limit) -> bool {
         if self.notification.has_new_first() {
             return false;

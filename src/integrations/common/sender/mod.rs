@@ -35,9 +35,10 @@ use crate::{
     template::{Data, Templates},
 };
 
-/// The `User-Agent` of the integrations for which Alertmanager sends that of its HTTP library instead of its own.
+/// The `User-Agent` for Jira, SNS and Telegram. For these, Alertmanager too does not send its usual
+/// `Alertmanager/<version>`, but its client library's default.
 pub const LIBRARY_USER_AGENT: &str = concat!("Carillon/", env!("CARGO_PKG_VERSION"));
-/// The number of bytes after which the rendering of a field stops. Only webhooks accept longer texts.
+/// The output size at which rendering the template of a message field stops. Only webhooks accept longer texts.
 pub const FIELD_BYTES_MAX: usize = 1 << 20;
 /// The template for the URL of the web page that lists all alerts of a receiver.
 pub const ALERTS_URL: &str = r#"{{ template "__alertmanagerURL" . }}"#;
@@ -63,14 +64,16 @@ pub struct Render<'a> {
     notification: &'a Notification,
     /// The template data. It is built lazily, because some integrations render no template.
     data: OnceLock<Data>,
-    /// The data for the built-in templates, with the markup in labels escaped. `None` if the labels have no markup.
+    /// The template data with mentions and links in labels and annotations escaped, for the default templates. It is
+    /// built lazily, and is `None` if there is nothing to escape.
     escaped_data: OnceLock<Option<Data>>,
     is_offline: bool,
     secrets: Vec<String>,
     sent_secrets: &'a Mutex<Vec<String>>,
 }
 
-/// The options for rendering an integration's fields. The builder methods of [`Sender`] set them.
+/// How an integration's fields are rendered, such as whether markup is escaped and which templates must not fail. The
+/// builder methods of [`Sender`] set these options.
 #[derive(Clone, Copy, Default)]
 struct Rules {
     escapes_markup: bool,
@@ -122,21 +125,24 @@ impl Sender {
         self
     }
 
-    /// Declares that the service can be told to ignore markup, so that `Form::Plain` keeps the configured texts.
+    /// Declares that the service can be told to ignore markup. When a refused message is resent as plain text
+    /// (`Form::Plain`), it then keeps its configured texts instead of getting built-in ones.
     #[must_use]
     pub fn with_plain_mode(mut self) -> Self {
         self.rules.has_plain_mode = true;
         self
     }
 
-    /// Sets the `fields` whose template errors fail the notification. All other fields get a substitute text instead.
+    /// Sets the `fields` whose template errors fail the notification. If the template of any other field fails, a
+    /// fallback text is sent in its place.
     #[must_use]
     pub fn requiring(mut self, fields: &'static [&'static str]) -> Self {
         self.rules.required = fields;
         self
     }
 
-    /// Names the `field` that holds the one-line subject, if `SubstituteText::of` does not recognise it by its name.
+    /// Declares that `field` is the message's one-line subject, so that its fallback text is one line that names the
+    /// group. This is needed only if `SubstituteText::of` does not know the field's name.
     #[must_use]
     pub fn with_subject(mut self, field: &'static str) -> Self {
         self.rules.subject = Some(field);

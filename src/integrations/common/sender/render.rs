@@ -1,4 +1,5 @@
-//! Renders an integration's fields. A substitute text replaces a template that fails or a text that was refused.
+//! Renders the templated fields of a message. If a template fails, or the service has refused its text, a built-in
+//! fallback text takes its place.
 
 use std::borrow::Cow;
 
@@ -17,8 +18,8 @@ use crate::{
 const VALUE_RUNES_MAX: usize = 60;
 
 impl Render<'_> {
-    /// Renders `source`, the template of the configuration key `field`. If the template fails, returns the field's
-    /// [`SubstituteText`].
+    /// Renders `source`, the template of the configuration key `field`. If the template fails, returns a built-in
+    /// fallback text for the field ([`SubstituteText`]).
     ///
     /// # Errors
     /// The template fails, and `field` is required ([`super::Sender::requiring`]). The error is not retried.
@@ -64,8 +65,9 @@ impl Render<'_> {
         Ok(rendered)
     }
 
-    /// Renders `source`, and returns the first of `values` that occurs in the result, or `None` if none does. `values`
-    /// must be ordered from the most to the least urgent.
+    /// Renders a `field` that allows only certain `values`, such as a priority, from its template `source`. Returns the
+    /// first of `values` that occurs in the output, or `None` if none does. `values` must be ordered from the most to
+    /// the least urgent.
     ///
     /// # Errors
     /// Fails like [`Render::text`].
@@ -83,7 +85,8 @@ impl Render<'_> {
         Ok(value)
     }
 
-    /// Records the delivery as degraded, because the `value` that was rendered for `field` is invalid and is not sent.
+    /// Logs, and records in the notification, that the `value` rendered for `field` is invalid and is not sent. The
+    /// delivery then counts as degraded.
     pub fn note_invalid(&self, field: &str, value: &str) {
         // An offline dry run uses a sample alert, which lacks the labels that would make the value valid.
         if self.is_offline {
@@ -94,8 +97,9 @@ impl Render<'_> {
         self.note_degradation(format!("{} does not take {value:?} as {field}", self.integration));
     }
 
-    /// Turns the template error of a required `field` into a degradation, and returns `None` for it. Use it where this
-    /// message can do without a field that is in [`super::Sender::requiring`].
+    /// Lets the message go out without a field whose template has failed. `field` is the result of rendering it; an
+    /// error is logged, marks the delivery as degraded, and becomes `None`. Use it where this message can do without a
+    /// field that is otherwise required ([`super::Sender::requiring`]).
     pub fn optional<T>(&self, field: Result<T, NotifyError>) -> Option<T> {
         match field {
             Ok(value) => Some(value),
@@ -117,8 +121,8 @@ impl Render<'_> {
         }
     }
 
-    /// Records the delivery as degraded, because an update failed with `error`. The incident is open or closed as it
-    /// should be, but its text may be stale.
+    /// Logs, and records in the notification, that updating an incident's text at the service failed with `error`. The
+    /// delivery counts as degraded but not as failed, because the incident is open or closed as it should be.
     pub fn note_failed_update(&self, error: NotifyError) {
         let integration = self.integration;
         let error = self.hide(error);
@@ -128,13 +132,14 @@ impl Render<'_> {
         }
     }
 
-    /// Records that a text was truncated. See [`Notification::note_shortened`].
+    /// Records that a text was truncated, so that the message may not show every alert. See
+    /// [`Notification::note_shortened`].
     pub fn note_shortened(&self) {
         self.notification.note_shortened();
     }
 
-    /// Whether this is the plainest [`Form`], which is tried after the service has refused the other two. It should
-    /// omit every optional field.
+    /// Whether this is the last, one-line [`Form`] of the message, tried after the service has refused both the
+    /// configured and the plain text. The caller should then omit every optional field.
     #[must_use]
     pub fn is_last_form(&self) -> bool {
         self.notification.form == Form::Subject
@@ -171,7 +176,7 @@ impl Render<'_> {
         Ok(is_whole.then_some(payload))
     }
 
-    /// The receiver's name.
+    /// Returns the name of the receiver that the notification is for.
     #[must_use]
     pub fn receiver(&self) -> &str {
         &self.notification.receiver
@@ -183,7 +188,8 @@ impl Render<'_> {
         &self.data().common_labels
     }
 
-    /// Appends `alert` to the alerts that templates see. The common labels and annotations are not recomputed.
+    /// Appends `alert` to the alerts that templates see, without recomputing the common labels and annotations.
+    /// `is_known` says whether the previous notification already listed the alert as firing.
     pub fn add_alert(&mut self, alert: &Alert, is_known: bool) {
         self.data = self.data().with_added(alert, is_known, self.notification.now).into();
         self.escaped_data.take();
@@ -193,8 +199,8 @@ impl Render<'_> {
         self.data.get_or_init(|| self.notification.template_data())
     }
 
-    /// Returns the data with which to render `source`. Markup in labels is escaped only for the built-in templates,
-    /// because users may rely on it in their own.
+    /// Returns the data with which to render the template `source`. Mentions and links in labels are escaped only for
+    /// the default templates, because users' own templates may rely on them.
     pub(super) fn data_for(&self, source: &str, is_html: bool) -> &Data {
         if is_html || !self.rules.escapes_markup || !self.templates.is_default(source) {
             return self.data();
@@ -204,7 +210,8 @@ impl Render<'_> {
         self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
     }
 
-    /// Returns the substitute for `field`, whose template has failed with `error`. Fails if the field is required.
+    /// Returns the built-in fallback text for `field`, whose template has failed with `error`. Fails instead if the
+    /// integration has declared the field as required.
     fn substitute_for_error(&self, field: &str, error: &TemplateError) -> Result<String, NotifyError> {
         if self.rules.required.contains(&field) {
             return Err(self.failed(field, error.message()));
@@ -215,7 +222,8 @@ impl Render<'_> {
         Ok(substitute.text(&self.notification_for_substitute(), field, error))
     }
 
-    /// Whether the notification's [`Form`] replaces the configured texts with substitutes.
+    /// Whether this attempt sends built-in plain texts in place of the configured ones, because the service has refused
+    /// those. See [`Form`].
     #[must_use]
     pub fn replaces_texts(&self) -> bool {
         match self.notification.form {
@@ -225,7 +233,8 @@ impl Render<'_> {
         }
     }
 
-    /// Returns the substitute for `field` in the notification's [`Form`], or `None` if `source` is to be rendered.
+    /// Returns the built-in text that replaces `field` when a refused message is resent in a plainer [`Form`]. Returns
+    /// `None` if the field's template `source` is to be rendered as usual.
     pub(super) fn substitute_for_form(&self, field: &str, source: &str) -> Option<String> {
         let is_replaced = self.replaces_texts() && !source.is_empty() && !self.rules.required.contains(&field);
         if !is_replaced {

@@ -25,8 +25,8 @@ const HIDDEN_BYTES_MIN: usize = 4;
 const SENT_SECRETS_MAX: usize = 32;
 
 impl Sender {
-    /// Redacts `secrets` and the recently sent credentials from `error`. It takes the place of [`Render::hide`] for a
-    /// request that carries several notifications.
+    /// Redacts `secrets`, and the credentials that the HTTP client sent recently, from `error`. Use it for a request
+    /// that carries several notifications, since [`Render::hide`] knows the secrets of only one.
     #[must_use]
     pub fn hide(&self, secrets: &[String], error: NotifyError) -> NotifyError {
         hide(secrets, &self.sent_secrets.lock(), error)

@@ -11,7 +11,8 @@ use super::{
     ending::{self, CountAfterAlerts, PARTS_MAX},
 };
 
-/// The maximum nesting depth at which values are pruned. Deeper values are left unchanged.
+/// The maximum nesting depth at which the arrays and strings of an oversized JSON document are shortened. Deeper values
+/// are left unchanged.
 const DEPTH_MAX: usize = 32;
 
 /// Whether the text is a JSON object or array.
@@ -20,7 +21,8 @@ pub fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(text).is_ok()
 }
 
-/// The parameters for pruning a JSON document.
+/// How to shorten an oversized JSON document: how much of each array and string to keep, and how to find what follows
+/// the list of alerts.
 #[derive(Clone, Copy)]
 pub(super) struct Cut<'a> {
     /// The approximate number of bytes to keep of each array and string.
@@ -28,8 +30,9 @@ pub(super) struct Cut<'a> {
     pub count_after_alerts: CountAfterAlerts<'a>,
 }
 
-/// Returns the JSON document `text` with its long arrays and strings cut. `reversed` is the same template's output with
-/// the alerts in reverse order.
+/// Returns the rendered JSON document `text` with its long arrays and strings shortened. `reversed` is the same
+/// template's output for the alerts in reverse order. Comparing the two shows what follows the list of alerts, which is
+/// kept.
 pub(super) fn pruned(text: &str, reversed: &str, cut: Cut<'_>) -> String {
     prune(text.trim(), reversed, cut, 0)
 }
@@ -62,7 +65,8 @@ fn prune_object(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Opti
     Some(format!("{{{}}}", kept.join(",")))
 }
 
-/// Prunes the JSON array `value` to its first items and the items that follow the list of alerts.
+/// Shortens the JSON array `value` by dropping items from the end of its list of alerts. Items after that list, such as
+/// a footer, are kept. `reversed` is the same array, rendered with the alerts in reverse order.
 fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Option<String> {
     let items: Vec<&RawValue> = serde_json::from_str(value).ok()?;
     let others: Vec<&RawValue> = serde_json::from_str(reversed).unwrap_or_default();
@@ -88,8 +92,9 @@ fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Optio
     Some(format!("[{}]", kept.join(",")))
 }
 
-/// Returns the index of the first of the trailing `items` that follow the list of alerts and are kept. `others` is the
-/// same array with the alerts in reverse order.
+/// Returns the index in the JSON array `items` at which the footer starts: the last items, which follow the list of
+/// alerts and survive shortening. `others` is the same array rendered with the alerts in reverse order; a footer is
+/// equal in both.
 fn list_end(items: &[&RawValue], others: &[&RawValue], cut: Cut<'_>) -> usize {
     let pairs = items.iter().rev().zip(others.iter().rev()).take(PARTS_MAX);
     let shared = pairs.take_while(|(item, other)| item.get() == other.get());
@@ -121,8 +126,8 @@ fn prune_string(value: &str, reversed: &str, cut: Cut<'_>) -> Option<String> {
     Some(Value::from(format!("{beginning}\n…\n{}", ending.text).trim_end()).to_string())
 }
 
-/// Appends `note` to the first string named `text` in `document`, which cards and Jira documents display. If there is
-/// no such string, the note is added as the member `truncated`.
+/// Adds `note`, a remark that the message was shortened, to the JSON `document`. It is appended to the first string
+/// under a key `text`, which chat cards and Jira display. Without such a string, it is added under the key `truncated`.
 pub(super) fn with_note(document: &str, note: &str) -> String {
     let document = document.trim();
     if let Some(end) = first_text_end(document) {
@@ -141,7 +146,8 @@ pub(super) fn with_note(document: &str, note: &str) -> String {
     [&document[..document.len() - rest.len()], &addition, comma, rest].concat()
 }
 
-/// Returns the offset after the closing quote of the first string named `text` that is not a mention.
+/// Finds the first string under a key `text` in the JSON `document`, skipping Teams mentions. Returns the offset after
+/// its closing quote.
 fn first_text_end(document: &str) -> Option<usize> {
     document.match_indices("\"text\"").find_map(|(at, name)| {
         let value = document[at + name.len()..].trim_start().strip_prefix(':')?;

@@ -11,9 +11,11 @@ use regex::Regex;
 use super::syntax::{Syntax, last_line_start, lines_from_end};
 use crate::integrations::common::limit::without_markup;
 
-/// The maximum number of bytes at the end of a text that are searched for its ending.
+/// The number of bytes at the end of a rendered text that are searched for its ending, which is what the template
+/// writes after the list of alerts.
 const BYTES_MAX: usize = 16 << 10;
-/// The maximum number of trailing lines, words or JSON items that are searched for the ending.
+/// The maximum number of trailing lines, words or JSON items that are searched for a text's ending, which is what the
+/// template writes after the list of alerts.
 pub(super) const PARTS_MAX: usize = 200;
 
 /// Matches a mention: `@name`, or the syntax of Slack, Discord, Google Chat, Teams, Feishu, Telegram or Jira.
@@ -35,14 +37,14 @@ pub(super) type CountAfterAlerts<'a> = &'a dyn Fn(&[&str]) -> usize;
 
 /// The part of a text after its list of alerts, which is kept when the list is cut.
 pub(super) struct Ending {
-    /// The byte offset at which the ending starts in the whole text.
+    /// The byte offset in the rendered text at which the ending, the part after the list of alerts, starts.
     pub start: usize,
-    /// The text to keep. It is empty if there is no ending.
+    /// What the template wrote after the list of alerts, to be appended to the shortened text. It may be empty.
     pub text: String,
 }
 
-/// Returns the longest part of the ending of `text` that `is_short` accepts. `reversed` is the same template's output
-/// with the alerts in reverse order.
+/// Finds what the template wrote after its list of alerts in `text`, and returns as much of that ending as `is_short`
+/// accepts. `reversed` is the template's output for the alerts in reverse order, which has the same ending.
 pub(super) fn find(
     syntax: Syntax,
     text: &str,
@@ -74,7 +76,8 @@ pub(super) fn find(
     ending
 }
 
-/// Replaces the mentions in `text` with spaces, because a mention of an alert's owner does not identify the alert.
+/// Replaces the @-mentions in `text` with spaces. This is done before searching a text for an alert's label values,
+/// because mentioning an alert's owner does not show the alert itself.
 pub(super) fn without_mentions(text: &str) -> Cow<'_, str> {
     MENTION.as_ref().map_or(Cow::Borrowed(text), |mention| mention.replace_all(text, " "))
 }
@@ -94,7 +97,8 @@ fn last_bytes(text: &str) -> &str {
     &text[text.floor_char_boundary(text.len().saturating_sub(BYTES_MAX))..]
 }
 
-/// Returns the trailing lines of `own` that have the same words as those of `other`, the last line first.
+/// Compares `own` and `other` line by line from the end, and returns the lines of `own` until one differs, the last
+/// line first. The order of the words within a line is ignored.
 fn shared_lines<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     let pairs = lines_from_end(own).zip(lines_from_end(other)).take(PARTS_MAX);
     let shared = pairs.take_while(|(line, other_line)| sorted_words(line) == sorted_words(other_line));
@@ -107,7 +111,8 @@ fn shared_words<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     pairs.take_while(|(word, other_word)| word == other_word).map(|(word, _)| word).collect()
 }
 
-/// Returns the number of bytes to keep from the end of `text`. The candidates are its last `parts`, in reverse order.
+/// Returns how many bytes at the end of `text` to keep when its list of alerts is cut. `parts` are the lines or words
+/// after that list, the last one first. They are kept as long as `is_short` accepts the result.
 fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> usize {
     let mut start = text.len();
     let mut length = 0;
@@ -126,8 +131,8 @@ fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> u
     length
 }
 
-/// Returns the sorted words of `line`, so that a line with the owners of all alerts compares equal in any order of the
-/// alerts. A word such as `a-1.2` is not split, because the order within it matters.
+/// Returns the words of `line` in sorted order. A line that names the owners of all alerts then compares equal however
+/// the alerts are ordered. A word such as `a-1.2` is not split, because the order within it matters.
 fn sorted_words(line: &str) -> Vec<&str> {
     let mut words: Vec<&str> = line.split(|c: char| c.is_whitespace() || ",<>".contains(c)).collect();
     words.sort_unstable();

@@ -31,12 +31,13 @@ use crate::{
     template::{Data, Rendered},
 };
 
-/// The number of bytes of the memory budget that allow one byte of text. While a text is rendered and encoded, it takes
-/// up to ten times its size.
+/// The memory limit (`--alerts.max-memory`) divided by this number gives the maximum size of a rendered text. The
+/// divisor is large because a text takes up to ten times its size while it is rendered and encoded.
 const BUDGET_PER_BYTE: usize = 32;
 /// The maximum size of any rendered text. Few mail servers accept more, and no other service does.
 const TEXT_BYTES_MAX: usize = 25 << 20;
-/// The maximum number of resolved alerts that are kept when resolved alerts are dropped in favour of firing ones.
+/// The maximum number of resolved alerts that stay in an overlong text when resolved alerts are dropped to make room
+/// for firing ones.
 const RESOLVED_KEPT_MAX: usize = 3;
 const NAMES_IN_NOTE_MAX: usize = 5;
 
@@ -48,21 +49,22 @@ pub struct Shortener<'a> {
     /// template fails.
     pub render: &'a dyn Fn(&Data, usize) -> Option<Rendered>,
     pub fits: &'a dyn Fn(&str) -> bool,
-    /// The maximum number of bytes of the text that a shortened version tries to keep.
+    /// The most bytes of the original text that are worth trying to keep. The search for a version that fits starts
+    /// here.
     pub bytes_max: usize,
     pub syntax: Syntax,
     pub alerts_url: &'a str,
 }
 
-/// Returns the size in bytes of the longest text that the memory budget allows to render.
+/// Returns the maximum size in bytes of a rendered text, derived from the memory limit `--alerts.max-memory`.
 #[must_use]
 pub fn affordable_bytes(notification: &Notification) -> usize {
     (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, TEXT_BYTES_MAX)
 }
 
 impl Shortener<'_> {
-    /// Shortens `all`, the text that was rendered for all alerts, and lists the new alerts first. Returns `None` if not
-    /// even the note with the total fits.
+    /// Shortens `all`, the template's output for all alerts, to the service's limit. The new alerts are moved to the
+    /// front, so that they survive. Returns `None` if not even the closing remark with the number of alerts fits.
     #[must_use]
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
         if self.notification.has_new_first() {
@@ -97,16 +99,16 @@ impl Shortener<'_> {
         })
     }
 
-    /// Returns as many lines from the start of `text` as fit, followed by a note with the total number of alerts.
-    /// Returns `None` if not even the note fits.
+    /// Returns as many lines from the start of `text` as fit the service's limit, followed by a remark with the total
+    /// number of alerts. Returns `None` if not even that remark fits.
     #[must_use]
     pub fn beginning(&self, text: &str) -> Option<String> {
         blocking::run_metered(text.len() as u64, || self.beginning_before(text, "", &self.total()))
     }
 
-    /// Renders the template for as many whole alerts as fit, and returns that text and the number of its alerts. `all`
-    /// is the text for all alerts, with the new ones first. Returns `None` unless `all` begins with the shorter text,
-    /// which it does not if the template counts the alerts.
+    /// Renders the template for only as many alerts as fit the service's limit, and returns the text and the number of
+    /// alerts in it. `all` is the output for all alerts, with the new ones first. Returns `None` if the shorter text is
+    /// not a prefix of `all`, as happens when the template prints a count of the alerts.
     #[must_use]
     pub fn first_alerts(&self, all: &str) -> Option<(String, usize)> {
         let alerts = self.notification.alerts.len();
@@ -122,8 +124,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// Returns the longest beginning of `text` that fits, without a note. Returns `None` if the first tag or link alone
-    /// is too long.
+    /// Returns the longest beginning of `text` that fits the service's limit, with `…` but no remark about omitted
+    /// alerts. Returns `None` if the first tag or link alone is too long.
     #[must_use]
     pub fn truncated(&self, text: &str) -> Option<String> {
         let attempt = |bytes| self.if_it_fits(self.syntax.before(text, bytes));
@@ -154,8 +156,8 @@ impl Shortener<'_> {
         document.or_else(|| self.naming_firing(names, |total| self.beginning_before(text, "", total)))
     }
 
-    /// Calls `write` with the total number of alerts for its note. If the result shows no firing alert, calls it again
-    /// with a total that also names some firing alerts.
+    /// Builds a shortened text with `write`, which takes a closing remark such as "12 alerts in all". If the result
+    /// shows no firing alert, builds it again with a remark that also names some firing alerts.
     fn naming_firing(&self, names: &Names<'_>, write: impl Fn(&str) -> Option<String>) -> Option<String> {
         let shortened = write(&self.total())?;
         if !names.lacks_firing(&shortened) {
@@ -164,8 +166,8 @@ impl Shortener<'_> {
         write(&self.total_with_names(names)).or(Some(shortened))
     }
 
-    /// Renders the template with fewer resolved alerts, for a template that lists those before the firing ones. Returns
-    /// `None` if dropping alerts changes another line, such as a count.
+    /// Makes room for the firing alerts by rendering the template with fewer resolved ones, for a template that lists
+    /// the resolved alerts first. Returns `None` if dropping alerts changes another line of `text`, such as a count.
     fn with_fewer_resolved(&self, text: &str, ending: &Ending, names: &Names<'_>) -> Option<String> {
         let firing = self.firing();
         let most = (firing + RESOLVED_KEPT_MAX).min(self.notification.alerts.len().saturating_sub(1));
@@ -183,7 +185,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// Returns as much of `text` as fits together with `ending` and a note with `total`.
+    /// Builds a shortened text from as much of the start of `text` as fits, then the template's closing lines `ending`,
+    /// then a remark with the alert count `total` and a link. Returns `None` if nothing fits.
     fn beginning_before(&self, text: &str, ending: &str, total: &str) -> Option<String> {
         let gap = if ending.is_empty() { String::new() } else { format!("{0}…{0}", self.syntax.line_break()) };
         let note = self.syntax.note(&format!("… {total}. See more"), self.alerts_url);
@@ -214,8 +217,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// Renders a JSON document with fewer alerts, for output that cannot be pruned. Counts in the document then cover
-    /// only those alerts, and its note says so.
+    /// Shortens a JSON message by rendering its template with fewer alerts, for when the full output cannot be cut.
+    /// Counts in the result then cover only those alerts, so a remark says how many of the `total` it covers.
     fn document_of_fewer(&self, total: &str) -> Option<String> {
         let attempt = |count| {
             let rendered = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;

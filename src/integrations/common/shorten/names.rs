@@ -11,16 +11,18 @@ use crate::{
     integrations::Notification,
 };
 
-/// The labels that give an alert's urgency and do not identify it. Headings and mentions often depend on them.
+/// The labels that give an alert's urgency. They are ignored when checking which alerts a text shows, because a
+/// template's headings and mentions often depend on them too.
 const SEVERITY_LABELS: [&str; 2] = ["priority", "severity"];
-/// The maximum number of firing alerts that are searched for in a text.
+/// The maximum number of firing alerts to look for when checking that a shortened text still shows one.
 const SOUGHT_ALERTS_MAX: usize = 50;
-/// The maximum number of bytes of a text that are searched for firing alerts.
+/// The maximum number of bytes to search when checking that a shortened text still shows a firing alert.
 const SEARCHED_BYTES_MAX: usize = 256 << 10;
 const NAME_LABELS_MAX: usize = 3;
 const NAME_RUNES_MAX: usize = 80;
 
-/// The labels and annotations in which the alerts of a notification differ.
+/// The labels and annotations whose values differ between the alerts of a notification. By these values an alert can be
+/// recognised in a rendered text.
 pub(super) struct Names<'a> {
     notification: &'a Notification,
     labels: Vec<Field<'a>>,
@@ -77,8 +79,8 @@ impl<'a> Names<'a> {
         })
     }
 
-    /// Returns the alerts whose distinguishing values share the most words with `text`. The result is empty if no alert
-    /// shares a word.
+    /// Returns the alerts that `text` is most likely about: those with the most words in common with it. Only label and
+    /// annotation values that differ between the alerts count. The result is empty if no alert shares a word.
     pub fn closest_to(&self, text: &str) -> Vec<&'a Alert> {
         let text = words(text);
         let sought: BTreeSet<&str> = text.split_whitespace().collect();
@@ -102,7 +104,8 @@ impl<'a> Names<'a> {
         closest
     }
 
-    /// Returns copies of the alerts whose distinguishing values are masked: letters become `x`, and digits `9`.
+    /// Returns copies of the alerts in which the values that differ between alerts are masked: letters become `x`, and
+    /// digits `9`. Rendering these shows which lines of a text depend on a particular alert.
     pub fn disguised(&self) -> Vec<Alert> {
         let disguise = |alert: &Alert| Alert {
             labels: disguised(&alert.labels, &self.labels),
@@ -124,7 +127,8 @@ impl<'a> Names<'a> {
     }
 }
 
-/// Returns the names whose value is not the same in all label `sets`, those with the most distinct values first.
+/// Returns the labels whose value is not the same in all `sets`, except the severity labels. Those with the most
+/// distinct values come first.
 fn differing<'a>(sets: impl ExactSizeIterator<Item = &'a Labels>) -> Vec<Field<'a>> {
     let count = sets.len();
     let mut by_name = BTreeMap::<&str, Vec<&str>>::new();

@@ -1,6 +1,8 @@
-//! Distinguishes the lines about an alert from a template's fixed text, by rendering the template with altered alerts.
+//! Tells which lines of a rendered text are about a particular alert, and which are the template's fixed text. It does
+//! so by rendering the template again with altered alerts.
 //!
-//! Reversing the alerts is not enough for that, because a list of one alert, or a sorted list, stays the same.
+//! Merely reversing the order of the alerts would not show that, because a list of one alert, or a sorted list, stays
+//! the same.
 
 use std::cell::OnceCell;
 
@@ -14,9 +16,10 @@ use crate::{alert::Alert, integrations::Notification};
 pub(super) struct Probe<'a> {
     shortener: &'a Shortener<'a>,
     names: &'a Names<'a>,
-    /// The text that was rendered for all alerts.
+    /// The template's output for all alerts, unaltered, with which the trial renderings are compared.
     text: &'a str,
-    /// The words of the text that is rendered for the masked alerts of [`Names::disguised`]. They are computed lazily.
+    /// The words of the template's output when the alerts' identifying values are masked ([`Names::disguised`]). A line
+    /// that also occurs here is not about a particular alert. Computed on first use.
     disguised: OnceCell<String>,
 }
 
@@ -42,8 +45,9 @@ impl<'a> Probe<'a> {
         parts.len()
     }
 
-    /// Returns the alerts that `part` identifies. A part that is also rendered for the masked alerts identifies none.
-    /// That rules out a count that happens to equal a word of an alert.
+    /// Returns the alerts that `part`, a line, word or item of the rendered text, is about. Returns none if the
+    /// template also writes `part` when the alerts' values are masked. That rules out a count that happens to equal a
+    /// label value.
     fn alerts_named_by(&self, part: &str) -> Vec<&'a Alert> {
         let disguised = self.disguised.get_or_init(|| self.words_for(self.names.disguised()).unwrap_or_default());
         if disguised.contains(&words(part)) {
@@ -52,8 +56,9 @@ impl<'a> Probe<'a> {
         self.names.closest_to(&without_mentions(part))
     }
 
-    /// Returns how many of the `parts` that follow the `named` alerts still describe them. Such a part occurs more
-    /// often when those alerts are listed twice.
+    /// `parts` are the lines after the one that identifies the `named` alerts, the last line first. Returns how many of
+    /// them still describe those alerts, rather than being a footer. The test is to render those alerts twice: a line
+    /// about them then occurs more often.
     fn count_belonging_to(&self, named: &[&Alert], parts: &[&str]) -> usize {
         let alerts = self.shortener.notification.alerts.iter().chain(named.iter().copied());
         let Some(twice) = self.words_for(alerts.cloned().collect()) else { return parts.len() };

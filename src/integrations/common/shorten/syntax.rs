@@ -6,7 +6,8 @@ use crate::template::{Markup, html_escaped, url_length};
 /// The maximum nesting depth of markup that is tracked. Deeper markup is not closed at a cut.
 const DEPTH_MAX: usize = 64;
 const LINE_ENDS: [&str; 8] = ["\n", "<br>", "<br/>", "<br />", "</p>", "</li>", "</tr>", "</div>"];
-/// The HTML elements that are not closed at a cut, because they have no end tag or must enclose the appended note too.
+/// The HTML elements for which no end tag is added when a text is truncated. They either have none, or must also
+/// enclose the remark that is appended to the truncated text.
 const NEVER_CLOSED: [&str; 13] =
     ["area", "base", "body", "br", "col", "hr", "html", "img", "input", "link", "meta", "source", "wbr"];
 /// The HTML elements that the next start tag of the same name closes implicitly.
@@ -57,7 +58,8 @@ impl Syntax {
         }
     }
 
-    /// Returns a line break followed by `words` and a link to `url`, in this syntax.
+    /// Returns a remark to append to a shortened text, written in this markup syntax: a line break, `words`, and a link
+    /// to `url`.
     #[must_use]
     pub fn note(self, words: &str, url: &str) -> String {
         let plain = format!("{words}: {url}");
@@ -112,7 +114,8 @@ impl Syntax {
         out + &text[reader.at..]
     }
 
-    /// Returns the paired delimiters of this syntax, the longer ones first.
+    /// Returns the delimiters that come in pairs in this markup syntax, such as `**` for bold text, the longer ones
+    /// first.
     fn marks(self) -> &'static [&'static str] {
         match self {
             Syntax::Markdown => &[FENCE, "`", "**", "__", "~~", "*", "_"],
@@ -183,8 +186,8 @@ impl<'t> Reader<'t> {
         rest.get(..length.unwrap_or(first.len_utf8()))
     }
 
-    /// Returns the closing delimiter if the reader is inside code, where no other markup has a meaning. In Telegram's
-    /// older Markdown, which nests nothing, this applies inside any markup.
+    /// If the scan is inside a code span or block, where other markup has no meaning, returns the delimiter that ends
+    /// it. Telegram's older Markdown nests nothing, so there any open markup counts as such a span.
     fn literal_until(&self) -> Option<&'t str> {
         let name = self.open.last()?.name;
         let is_code = matches!(name, FENCE | "`" | "{code}" | "{noformat}");
@@ -322,8 +325,9 @@ fn link_length(text: &str) -> Option<usize> {
     Some(label + enclosed_length(&text[label..], '(', ')').unwrap_or(0))
 }
 
-/// Returns the length of the span from `open` to `close` at the start of `text`. Returns `None` at the end of the line,
-/// or after more than eight further `open`, which keeps the running time linear.
+/// Returns the length of the bracketed span at the start of `text`, from `open` up to and including `close`. Returns
+/// `None` if the line ends first. It also gives up after more than eight further `open`, to keep the running time
+/// linear.
 fn enclosed_length(text: &str, open: char, close: char) -> Option<usize> {
     let mut chars = text.strip_prefix(open)?.char_indices();
     let mut opened = 0;

@@ -178,7 +178,8 @@ impl<'a> Reader<'a> {
         if self.eat('>') { Ok(Some(address)) } else { Err(AddressError::OpenAngle) }
     }
 
-    /// Skips the words before `<` or `:`. Returns whether there was at most one word, without quotes.
+    /// Skips a display name: the words before `<`, or before a group's `:`. Returns whether it was at most one unquoted
+    /// word, in which case it may be an address that lacks its `@`.
     fn display_name(&mut self) -> Result<bool, AddressError> {
         let mut words = 0;
         let mut plain = true;

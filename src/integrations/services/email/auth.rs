@@ -20,7 +20,8 @@ use crate::{
     },
 };
 
-/// The minimum length of a word in a server's reply that is redacted because it is part of the credentials.
+/// The minimum length of a word in a server's reply that is redacted for being a fragment of the credentials. Servers
+/// may echo what they were sent.
 const REPEATED_MIN: usize = 6;
 /// The maximum length of an SMTP command without its line break (RFC 5321 4.5.3.1.4). Only the response to a challenge
 /// may be longer (RFC 4954 4).
@@ -49,8 +50,8 @@ pub(super) enum AuthError {
 }
 
 impl Mechanism {
-    /// Returns the first usable mechanism of those that the server has `offered`. With `tokens`, only XOAUTH2 is
-    /// usable.
+    /// Chooses the first of the server's `offered` authentication mechanisms for which a secret is configured. If
+    /// `tokens`, a source of `OAuth2` tokens, is given, only XOAUTH2 is considered.
     pub(super) async fn choose(
         offered: &[String],
         config: &EmailConfig,
@@ -95,9 +96,9 @@ impl Mechanism {
         }
     }
 
-    /// Returns the AUTH command without its line break. If the initial response is too long for the command, it is
-    /// returned separately, to be sent at the first challenge. Fails if that response would go unencrypted to a host
-    /// other than localhost.
+    /// Returns the AUTH command without its line break. The command includes the credentials (the SASL initial
+    /// response) if they fit. Otherwise they are returned separately, to be sent at the first challenge. Fails if they
+    /// would go unencrypted to a host other than localhost.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<(String, Option<String>), AuthError> {
         let command = format!("AUTH {}", self.name());
         match self.initial_response(config) {

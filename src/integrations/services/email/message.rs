@@ -33,11 +33,11 @@ pub(super) struct Message {
     pub to: Vec<Address>,
     /// The headers and the body, with `\r\n` line ends. The last line break is omitted, because the transfer adds it.
     pub text: String,
-    /// Whether all parts were rendered to their end, rather than stopped at the size limit.
+    /// Whether the mail's text and HTML were rendered completely. It is false if rendering stopped at the size limit.
     pub is_whole: bool,
     /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
-    /// The degradations of the mail's notification, to which rejected recipients are added.
+    /// The notification's record of how its delivery fell short. Recipients that the server rejects are added to it.
     pub degradations: Degradations,
 }
 
@@ -61,9 +61,8 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Composes the mail, and shortens its parts if it exceeds `bytes_max`. Without `bytes_max`, only the beginning of a
-/// large mail is rendered, and [`Message::is_whole`] is false. The rest is not worth its memory before the server's
-/// size limit is known.
+/// Composes the mail, and shortens its text and HTML if it exceeds `bytes_max`. With `None`, the server's limit is not
+/// known yet. To save memory, only the beginning of a large mail is then rendered, and [`Message::is_whole`] is false.
 pub(super) fn compose(
     config: &EmailConfig,
     inputs: &Inputs<'_>,
@@ -93,7 +92,7 @@ struct Writer<'a> {
     config: &'a EmailConfig,
     inputs: &'a Inputs<'a>,
     data: Data,
-    /// The number of bytes after which the rendering of a part stops.
+    /// The output size at which rendering the mail's text or HTML stops.
     part_bytes: usize,
 }
 
@@ -103,7 +102,8 @@ struct Part {
     body: Rendered,
 }
 
-/// The number of bytes reserved for the boundaries and headers of two parts, and for the tags of [`end_document`].
+/// The bytes of a mail's size limit that are reserved for MIME framing: the boundaries and headers of the text and HTML
+/// parts, and the closing tags that [`end_document`] adds.
 const FRAME_BYTES: usize = 560;
 /// The headers that hold addresses. In these, only the display names may be encoded.
 const ADDRESS_HEADERS: [&str; 6] = ["From", "To", "Cc", "Bcc", "Reply-To", "Sender"];
@@ -114,8 +114,8 @@ impl Writer<'_> {
         text.map_err(|source| MessageError::Template { what: what.to_owned(), source })
     }
 
-    /// Renders `template`. Returns the `substitute` if the template fails, or if the notification's form replaces the
-    /// field.
+    /// Renders `template` for the mail's `field`. Returns the fallback text `substitute` instead if the template fails,
+    /// or if a refused mail is being resent with plainer texts.
     fn text_or_substitute(&self, substitute: SubstituteText, field: &str, template: &str) -> Rendered {
         // Mail rules and ticket systems read the subject, so only the plainest form replaces it.
         let is_kept = substitute == SubstituteText::Subject && self.inputs.notification.form == Form::Plain;
@@ -238,8 +238,8 @@ impl Writer<'_> {
         Part { is_html, body }
     }
 
-    /// Shortens `parts` to a total of `budget` encoded bytes. Each part gets half, plus whatever the other does not
-    /// need.
+    /// Shortens the mail's text and HTML `parts` to a total of `budget` encoded bytes. Each may use half of that, plus
+    /// whatever the other does not need.
     fn fit(&self, parts: &mut [Part], budget: usize) {
         let sizes: Vec<usize> = parts.iter().map(|part| quoted_printable_length(&part.body.text)).collect();
         let total: usize = sizes.iter().sum();
@@ -322,7 +322,8 @@ fn one_line(value: &str) -> Cow<'_, str> {
     Cow::Owned(lines.join(" "))
 }
 
-/// Makes `shortened` end with `</body>` and `</html>`, after its appended note, if the original text `whole` has them.
+/// Makes the `shortened` HTML end with `</body>` and `</html>`, if the original `whole` has these tags. The remark that
+/// shortening has appended is then inside the document.
 fn end_document(shortened: &mut String, whole: &str) {
     for tag in ["</body>", "</html>"] {
         if let Some(at) = shortened.rfind(tag) {

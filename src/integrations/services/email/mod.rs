@@ -285,8 +285,8 @@ struct Email {
 
 /// The maximum number of times that a mail is composed again with fewer alerts, after the server found it too large.
 const SHORTENED_MAX: usize = 4;
-/// The waits before a refused mail is sent again unchanged. They outlast a per-second rate limit. They are short
-/// because they also delay every mail that a content filter really refuses.
+/// The waits before each unchanged resend of a refused mail. They outlast a per-second rate limit. They are short
+/// because they also delay the plainer fallback for a mail that a content filter really refuses.
 const WAITS_AFTER_REFUSAL: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 impl Email {
@@ -354,8 +354,8 @@ impl Email {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
 
-    /// Sends `message`, and repeats it if a content filter may have refused it. A transient refusal looks the same as a
-    /// filter's, so the configured mail is repeated before a plainer form replaces it.
+    /// Sends `message`. If the server refuses it as a content filter would, sends it again unchanged after short waits.
+    /// A passing fault looks the same, and should not cause the mail to be replaced by a plainer fallback.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {
@@ -374,8 +374,8 @@ impl Email {
         mailer.deliver(message, notification).await
     }
 
-    /// Returns the result of a dry run: an error whose message has the envelope and the mail. The HTTP client reports
-    /// its requests in the same way.
+    /// Describes the mail that a dry run would have sent, with its envelope. The description is returned as an error,
+    /// which is also how the HTTP client reports a dry run.
     fn dry_run_report(&self, message: &message::Message) -> NotifyError {
         let recipients: Vec<String> =
             message.to.iter().map(|to| format!("RCPT TO:<{}>\n", to.for_smtp(true))).collect();
@@ -405,7 +405,7 @@ impl Notifier for Email {
     }
 }
 
-/// The host name, reduced to the characters that a message id allows.
+/// Returns this machine's host name, reduced to the characters that a `Message-Id` allows.
 fn hostname() -> String {
     let name = crate::base::host_port::hostname().unwrap_or_default();
     let name: String = name.chars().filter(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')).collect();

@@ -8,7 +8,8 @@ const LINE_BYTES_MAX: usize = 32 * 1024;
 /// The length to which a line is truncated, because lettre refuses lines over 1,000 bytes.
 const KEPT_BYTES_MAX: usize = 900;
 
-/// A marker in the text of a reply whose code was replaced by one that lettre knows. The server's real code follows it.
+/// A control character that is inserted into a reply's text when its code has to be replaced by one that lettre can
+/// parse. The server's real code follows the character, so that it can be restored.
 const REAL_CODE: char = '\x1a';
 
 /// A buffer that normalises the server's reply lines before lettre reads them.
@@ -89,7 +90,8 @@ fn readable(line: &[u8]) -> Vec<u8> {
     shown
 }
 
-/// Restores the code and the text that the server sent, for a reply whose code was replaced for lettre.
+/// Returns the code and text of a reply as the server sent them. This undoes the replacement of a code that lettre, the
+/// SMTP library, cannot parse.
 pub(super) fn as_sent(code: u16, text: &str) -> (u16, String) {
     let mut lines = text.split(REAL_CODE);
     let mut shown = lines.next().unwrap_or_default().to_owned();

@@ -34,14 +34,14 @@ use crate::{
     },
 };
 
-/// The timeout for each reply before the message is sent (RFC 5321 4.5.3.2). Some servers delay replies for minutes.
-/// The pipeline's own timeout applies first, and grows if needed.
+/// The timeout for each SMTP reply before the mail's content is sent (RFC 5321 4.5.3.2). Some servers delay replies for
+/// minutes. The timeout of the whole attempt usually expires first, but grows on retries if needed.
 const REPLY_MAX: Duration = Duration::from_mins(5);
 /// The timeout for sending the message and reading the reply to it. It is long, because a server that is cut off while
 /// it is still delivering would get the mail twice.
 const MESSAGE_MAX: Duration = Duration::from_mins(10);
-/// The wait for the greeting after which a hint about TLS is logged. Postfix's postscreen delays the greeting by 6 s,
-/// and some servers by a little more.
+/// How long to wait for the server's greeting before logging a hint about the TLS settings. A shorter delay is normal:
+/// Postfix's postscreen delays the greeting by 6 s, and some servers by a little more.
 const GREETING_USUAL: Duration = Duration::from_secs(20);
 const TLS_HINT: &str = "if it expects TLS from the first byte, set force_implicit_tls";
 /// The timeout for QUIT, which runs in the background.
@@ -54,7 +54,7 @@ pub(super) struct Failure {
     step: String,
     cause: Cause,
     retry: bool,
-    /// Whether the message, or part of it, had been written.
+    /// Whether the mail's content, or part of it, had been written to the server when the failure occurred.
     sent: bool,
     is_refused_password: bool,
     is_deferred_address: bool,
@@ -120,7 +120,8 @@ impl Failure {
         }
     }
 
-    /// Returns the size limit for the next try, if this failure says that the mail of `bytes` bytes was too large.
+    /// If this failure says that the mail was too large, returns the size limit for the next try. That is the server's
+    /// limit if it is known, and otherwise half of `bytes`, the size of the refused mail.
     pub(super) fn bytes_max(&self, bytes: usize) -> Option<usize> {
         match &self.cause {
             Cause::TooLarge(bytes_max) => Some(*bytes_max),
@@ -276,7 +277,7 @@ impl Extensions {
     }
 }
 
-/// Whether TLS begins with the first byte.
+/// Whether the connection uses implicit TLS, which starts with the first byte rather than after STARTTLS.
 pub(super) fn implicit_tls(config: &EmailConfig) -> bool {
     config.force_implicit_tls.unwrap_or(config.smarthost.port == "465")
 }
@@ -484,8 +485,9 @@ impl<'a> Session<'a> {
         self.recipients(message, utf8, notification).await
     }
 
-    /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a refused one is left
-    /// out at once. A deferred one is left out only when the mail cannot wait any longer.
+    /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a permanently refused
+    /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, and is left out only when the mail cannot
+    /// wait for another retry.
     ///
     /// The first attempt offers every address, because greylisting counts from an address's first offer. A retry stops
     /// at its first deferral, because some servers limit the rate of RCPT commands.

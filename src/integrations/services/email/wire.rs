@@ -53,7 +53,7 @@ const READ_BYTES: usize = 2 * 1024;
 #[derive(Clone, Debug)]
 pub(super) struct Transport {
     socket: Arc<Mutex<Socket>>,
-    /// Whether the message is being sent, so that the next reply is the final one.
+    /// Whether the mail's content is being sent, so that the server's next reply says whether it accepts the mail.
     is_last: Arc<AtomicBool>,
     body_sent: BodySent,
 }
@@ -72,8 +72,8 @@ impl Transport {
         Transport { socket, is_last: Arc::default(), body_sent: body_sent.clone() }
     }
 
-    /// Marks that the message is about to be written. The next read then means that all of it was written, and sets
-    /// [`BodySent`].
+    /// Notes that the mail's content is about to be written. The next read from the server then implies that all of it
+    /// was written, and sets the [`BodySent`] flag.
     pub(super) fn sends_message(&self) {
         self.is_last.store(true, Ordering::Relaxed);
     }

@@ -112,7 +112,8 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
     }
 }
 
-/// The sources of credentials for one notification.
+/// Looks up the AWS credentials for one notification. It holds the settings, environment, profiles and HTTP clients
+/// that the lookup may need.
 pub(super) struct Provider<'a> {
     /// The HTTP client for requests to STS.
     pub sender: &'a Sender,
@@ -144,7 +145,7 @@ impl Cache {
         Ok(found)
     }
 
-    /// Drops credentials that AWS has rejected.
+    /// Drops the cached credentials, after AWS has rejected them.
     pub async fn forget(&self) {
         *self.0.lock().await = None;
     }

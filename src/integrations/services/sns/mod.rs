@@ -51,13 +51,16 @@ const VERSION: &str = "2010-03-31";
 const MESSAGE_BYTES_MAX: usize = 262_144;
 const SMS_BYTES_MAX: usize = 1600;
 const SUBJECT_RUNES_MAX: usize = 99;
-/// The bytes that an attribute's data type counts against the size limit, in addition to its name and value.
+/// The size of the data type name of an SNS message attribute. SNS counts it against the message size limit, along with
+/// the attribute's name and value.
 const TYPE_BYTES: usize = "String".len();
-/// The bytes that the attribute `truncated` counts against the size limit: its name, `String` and `true`.
+/// The size of the message attribute `truncated`, which marks a shortened message. SNS counts its name, its type
+/// `String` and its value `true` against the message size limit.
 const TRUNCATED_BYTES: usize = 19;
 const FIFO: &str = ".fifo";
 const TRIES_MAX: u32 = 3;
-/// The maximum backoff before the second request of an attempt. It doubles for the next request.
+/// The maximum random backoff before a throttled SNS request is repeated within one attempt. It doubles for the next
+/// repeat.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// Error codes for throttling.
 const BUSY: [&str; 7] = [
@@ -304,8 +307,8 @@ impl Sns {
         Ok(attributes)
     }
 
-    /// Renders the message, and shortens it to fit beside `attributes`. If it was shortened, adds the attribute
-    /// `truncated`.
+    /// Renders the SNS message, and shortens it to the size limit, which it shares with the message `attributes`. If it
+    /// was shortened, adds the attribute `truncated`.
     fn message(
         &self,
         render: &Render<'_>,
@@ -386,8 +389,8 @@ fn template_error(error: NotifyError) -> NotifyError {
     NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
 }
 
-/// Returns the parts of `config` that AWS's own client uses: TLS and proxy. The CA `bundle` is trusted in addition to a
-/// configured CA.
+/// Returns the HTTP settings for requests to AWS. Like AWS's own client, it takes only the TLS and proxy settings from
+/// `config`. The CA file `bundle` is trusted in addition to a configured CA.
 fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
     let ca = match (&config.tls.ca, bundle) {
         (None, Some(bundle)) => Some(TextSource::File(bundle)),

@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, fmt};
 use super::environment::Environment;
 use crate::net::http_client::read_text_file;
 
-/// The settings of one profile, merged from both files. The credentials file takes precedence, as in AWS's own tools.
+/// The settings of one AWS profile, merged from the shared `config` and `credentials` files. The latter takes
+/// precedence, as in AWS's own tools.
 #[derive(Clone, Default)]
 pub(super) struct Profile(BTreeMap<String, String>);
 
@@ -21,12 +22,13 @@ impl Profile {
     }
 }
 
-/// All profiles, by name.
+/// The AWS profiles from the shared `config` and `credentials` files, by name.
 #[derive(Debug, Default)]
 pub(super) struct Profiles(BTreeMap<String, Profile>);
 
 impl Profiles {
-    /// Reads the profiles from both files. A missing or unreadable file is skipped, since most machines have none.
+    /// Reads the profiles from AWS's shared `config` and `credentials` files. A missing or unreadable file is skipped,
+    /// since most machines have none.
     pub async fn load(environment: &Environment) -> Self {
         let mut profiles = Profiles::default();
         if let Some(path) = environment.config_file()

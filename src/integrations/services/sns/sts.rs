@@ -17,7 +17,7 @@ const VERSION: &str = "2011-06-15";
 /// The lifetime to request for a role's credentials. It is the same as the AWS SDK requests.
 const LIFETIME_SECONDS: &str = "900";
 
-/// The role to assume.
+/// An IAM role to assume through STS, with the external id and session name for the request.
 #[derive(Clone, Copy)]
 pub(super) struct Role<'a> {
     pub arn: &'a str,
