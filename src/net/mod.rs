@@ -1,4 +1,4 @@
-//! Connections to and from other programs.
+//! The networking code: the HTTP client, TLS, their settings, and tracing.
 //!
 //! [`settings`] has the configuration values that these connections share: secrets, URLs and `http_config`. [`tls`] and
 //! [`http_client`] use them to connect. `web_file` reads `--web.config.file`. [`trace`] records spans, and [`otlp`]

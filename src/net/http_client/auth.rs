@@ -15,7 +15,7 @@ use crate::net::settings::{BasicAuth, HeaderValueSource, HttpConfig, Secret, Sec
 
 pub(super) enum Auth {
     None,
-    /// A header value that is computed once, because no part of it comes from a file.
+    /// An `Authorization` header that is computed once, because no part of it comes from a file.
     Fixed(HeaderValue),
     Basic(BasicAuth),
     /// The scheme, such as `Bearer`, and the credentials of an `authorization` block.
@@ -106,7 +106,8 @@ impl Auth {
         }
     }
 
-    /// Drops a cached token after a 401. Returns whether a retry would use new credentials.
+    /// Handles a 401 response by dropping the cached `OAuth2` token. Returns whether a retry would use new credentials,
+    /// which is so only with `OAuth2`.
     pub(super) async fn rejected(&self) -> bool {
         if let Auth::OAuth2(tokens) = self {
             tokens.forget().await;
@@ -160,7 +161,8 @@ impl CustomHeaders {
         self.0.iter().map(|(name, _)| name.clone())
     }
 
-    /// Appends the configured headers to `headers`. Credentials and cookies are added only if the host is `trusted`.
+    /// Appends the configured headers to `headers`. Credentials and cookies are added only if `trusted` is set, which
+    /// means that no redirect has left the original host and its subdomains.
     pub(super) async fn add_to(&self, headers: &mut HeaderMap, trusted: bool) -> Result<(), Failure> {
         for (name, sources) in &self.0 {
             if !trusted && is_sensitive(name) {

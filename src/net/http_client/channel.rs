@@ -32,7 +32,8 @@ pub struct Channel {
 
 struct OpenConnection {
     sender: Sender,
-    /// The generation of the TLS configuration that the connection was opened with. 0 without TLS.
+    /// The version number of the TLS configuration that this connection was opened with, or 0 without TLS. The number
+    /// rises when a certificate file changes, and the connection is then replaced.
     tls_generation: u64,
 }
 

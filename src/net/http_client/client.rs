@@ -59,8 +59,8 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 /// The maximum size of an unwanted response body that is drained, so that its connection can be reused.
 const DRAIN_BYTES_MAX: usize = 1 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// How long to wait for a pooled HTTP/1 connection to become ready. It never does if the server does not read the rest
-/// of the previous request.
+/// How long to wait for a pooled HTTP/1 connection to accept a new request. A connection never becomes ready if the
+/// server has stopped reading the body of the previous request.
 const READY_TIME_MAX: Duration = Duration::from_millis(50);
 /// The time limit for reading a response body. The status usually decides the outcome, so a stalled body must not delay
 /// it for long. For a body that is needed, such as a token, the limit doubles after each timeout.
@@ -105,14 +105,16 @@ struct UnreadResponse {
     response: http::Response<Incoming>,
     sent_secrets: Vec<HeaderValue>,
     lease: Lease,
-    /// Where the request ended up, if a redirect dropped its body.
+    /// Set if a redirect turned the request into one without a body. It says which host then responded.
     lost: Option<DroppedBody>,
 }
 
-/// Where a request ended up after a redirect dropped its body.
+/// The host that finally responded after a redirect had dropped the request's body. It is used to judge whether the
+/// notification was lost.
 struct DroppedBody {
     host: String,
-    /// Whether the response came from another server than the one that received the body.
+    /// Whether the final response came from a different server than the one to which the request body was sent. The
+    /// body then counts as lost.
     is_elsewhere: bool,
 }
 
@@ -223,7 +225,7 @@ fn tunnel_headers(
 }
 
 impl Inner {
-    /// Describes the request in an error instead of sending it.
+    /// Handles `request` in a dry run: sends nothing, and returns an error whose message describes the request.
     fn describe(&self, request: &Request, dry_run: &DryRun) -> HttpError {
         dry_run.note();
 
@@ -493,7 +495,8 @@ impl Inner {
         }
     }
 
-    /// Releases the connection without waiting for the body.
+    /// Drops a response whose body is not needed. Any rest of the body is read in the background, so that the
+    /// connection can be reused.
     fn discard(&self, unread: UnreadResponse) {
         let body = unread.response.into_body();
         if body.is_end_stream() {
@@ -503,7 +506,8 @@ impl Inner {
         }
     }
 
-    /// Reads the rest of the body in the background. Closes the connection if the body is too long or too slow.
+    /// Reads and discards the rest of a response `body` in the background, and then returns the connection to the pool.
+    /// Closes the connection instead if the body is too long or too slow.
     fn drain(&self, mut body: Incoming, lease: Lease) {
         let Ok(permit) = Arc::clone(&self.drains).try_acquire_owned() else { return };
         let pool = Arc::downgrade(&self.pool);
@@ -569,13 +573,14 @@ fn http2_source(error: &hyper::Error) -> Option<&h2::Error> {
     error.source().and_then(|source| source.downcast_ref())
 }
 
-/// Returns whether an HTTP/2 server has itself ended the request with `error`, so that the request cannot arrive later.
+/// Returns whether `error` means that the HTTP/2 server itself ended the request. The server then cannot act on the
+/// request later, as it might after a network failure.
 fn is_ended_by_server(error: &hyper::Error, hop: &Hop) -> bool {
     http2_source(error).is_some_and(h2::Error::is_remote) || is_unprocessed(error, hop)
 }
 
 /// Returns whether `error` proves that the server has not acted on this HTTP/2 request (RFC 9113, section 8.7). That
-/// happens when a server retires a connection, after some requests, after some time or at a reload.
+/// happens when a server shuts a connection down gracefully, such as at a request limit, an age limit or a reload.
 fn is_unprocessed(error: &hyper::Error, hop: &Hop) -> bool {
     match http2_source(error) {
         // h2 reports GOAWAY only for streams after the last one that the server has accepted.

@@ -207,7 +207,7 @@ fn required(tls: Option<&CurrentTls>) -> Result<&CurrentTls, Failure> {
     tls.ok_or_else(|| Failure::new(ErrorKind::Tls, "tls: not configured"))
 }
 
-/// Names the target and the proxy, for errors.
+/// Describes where a connection goes, for error messages: `host:port`, followed by the proxy if one is used.
 fn destination(target: &Target, proxy: Option<&ProxyServer>) -> String {
     let to = join_host_port(&target.host, target.port);
     match proxy {
@@ -238,7 +238,8 @@ async fn read_head(io: &mut Box<dyn Io>) -> io::Result<Vec<u8>> {
     Ok(head)
 }
 
-/// One client's series of the [`DialMetrics`] counters. All of them are exported from the start.
+/// One HTTP client's counters of attempted, established, closed and failed connections ([`DialMetrics`]). All are
+/// exported from the start, even while they are zero.
 #[derive(Clone, Debug)]
 pub(super) struct Dials {
     attempted: IntCounter,
@@ -264,7 +265,7 @@ impl Dials {
     }
 }
 
-/// A TCP stream that increments `closed` when it is dropped.
+/// A TCP stream that increments the metric of closed connections when it is dropped.
 struct Counted {
     stream: Arc<Mutex<TcpStream>>,
     closed: IntCounter,

@@ -1,5 +1,5 @@
-//! Lets the caller of a request see that the request is still connecting, and pause it before it writes its message,
-//! the notification itself. The delivery uses this to let a peer send while this node connects slowly.
+//! Lets the sender of a notification see that its request is still connecting, and pause the request before it writes
+//! the notification. A node that connects slowly can thus let a peer send instead, without causing a duplicate.
 //!
 //! *Connecting* is everything before the message's first byte: the DNS lookup, TCP, a proxy, TLS, the SMTP dialogue,
 //! and requests for a token. The request marks those steps with a [`Preparation`]. The caller observes them through
@@ -16,7 +16,8 @@ tokio::task_local! {
     static WATCHED: Connecting;
 }
 
-/// A handle with which a caller sees whether its request is still connecting, and can pause it before it sends.
+/// A handle with which the sender of a notification sees whether its request is still connecting, and can pause the
+/// request before it writes the notification.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Connecting(Arc<Shared>);
 
@@ -24,23 +25,25 @@ pub(crate) struct Connecting(Arc<Shared>);
 struct Shared {
     is_patient: bool,
     preparations: AtomicUsize,
-    /// The lock that the request must pass before it writes its message. A [`Hold`] keeps it locked.
+    /// A lock that the request must acquire before it writes the notification. The caller pauses the request by keeping
+    /// it locked, with a [`Hold`].
     gate: Arc<Mutex<()>>,
     at_gate: Notify,
 }
 
-/// A guard that keeps a request from writing its message until the guard is dropped.
+/// A guard that pauses a request once it has connected: the request does not write its notification until the guard is
+/// dropped.
 pub(crate) struct Hold {
     _gate: OwnedMutexGuard<()>,
 }
 
-/// A guard that marks the current task's request as still connecting. What the request sends meanwhile is not the
-/// notification itself.
+/// A guard that marks the current task's request as still connecting. While it exists, only preliminary traffic is
+/// sent, such as a TLS handshake or a token request, and not the notification itself.
 pub(crate) struct Preparation(Option<Connecting>);
 
 impl Connecting {
-    /// Creates the handle for one request. With `is_patient`, connecting gets more time, because the caller has its own
-    /// remedy for a slow connection: it lets a peer send.
+    /// Creates the handle with which a caller watches one request connect. `is_patient` extends the connect timeout. It
+    /// suits a caller that lets a peer send the notification when connecting is slow.
     pub fn new(is_patient: bool) -> Self {
         Connecting(Arc::new(Shared { is_patient, ..Shared::default() }))
     }
@@ -53,14 +56,15 @@ impl Connecting {
         self.0.preparations.load(Ordering::Relaxed) > 0
     }
 
-    /// Keeps the request from writing its message until the returned guard is dropped. `None` if the request is not
-    /// connecting, or is already held.
+    /// Keeps the request from writing its notification until the returned guard is dropped. Returns `None` if the
+    /// request is not connecting at the moment, or is already paused.
     pub fn hold(&self) -> Option<Hold> {
         let gate = self.0.gate.clone().try_lock_owned().ok()?;
         self.is_waiting().then_some(Hold { _gate: gate })
     }
 
-    /// Waits until the request has connected, and only a [`Hold`] keeps it from writing.
+    /// Waits until a paused request has finished connecting, so that it would write its notification as soon as the
+    /// caller drops its [`Hold`].
     pub async fn ready(&self) {
         self.0.at_gate.notified().await;
     }
@@ -85,8 +89,8 @@ impl Preparation {
         requests.await
     }
 
-    /// Ends the preparation, and waits until no [`Hold`] keeps the request from writing. Inside another preparation it
-    /// returns at once.
+    /// Marks this step of connecting as done. If the caller has paused the request with a [`Hold`], waits until it is
+    /// released. Returns at once if an enclosing step, such as fetching a token, is still running.
     pub async fn finish(self) {
         let Some(request) = self.0.clone() else { return };
         drop(self);

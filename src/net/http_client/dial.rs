@@ -19,9 +19,9 @@ use super::{
 };
 use crate::base::clock::Clock;
 
-/// The maximum age of a DNS lookup, from its start, at which its result may still be used.
+/// How long after its start a DNS lookup may still supply its result to a connection attempt.
 const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
-/// Delay before the next address is tried in parallel.
+/// How long a TCP connection attempt runs before the host's next IP address is tried in parallel.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
 /// The maximum number of addresses of one host name that are tried.
 const ADDRESSES_MAX: usize = 8;
@@ -64,7 +64,8 @@ impl DialFailure {
 pub(crate) struct Dialer {
     pub limits: ConnectLimits,
     clock: Clock,
-    /// The DNS lookups that are running or have outlasted their connection attempt, by host and port.
+    /// The DNS lookups whose result has not been used yet, by host and port. A lookup stays here if its connection
+    /// attempt times out, so that the next attempt can pick up the result.
     lookups: Arc<Mutex<HashMap<(String, u16), Lookup>>>,
 }
 
@@ -79,7 +80,8 @@ impl Dialer {
         Dialer { limits: ConnectLimits::new(clock.clone()), clock, lookups: Arc::default() }
     }
 
-    /// Connects to `host:port`. The caller runs this within [`Dialer::limits`].
+    /// Resolves `host`, and opens a TCP connection to it. Reports the step that it has reached in `progress`. It has no
+    /// timeout of its own; the caller applies [`Dialer::limits`].
     pub(crate) async fn dial(
         &self,
         host: &str,
@@ -97,7 +99,8 @@ impl Dialer {
         race(&addresses).await.map_err(failed)
     }
 
-    /// Returns the addresses of `host`, from an earlier lookup whose result is unused, or else by running `resolving`.
+    /// Returns the IP addresses of `host`. It continues an earlier DNS lookup whose result was never used, or else
+    /// starts the lookup `resolving`.
     ///
     /// If the first name server is down, the system asks the second after 5 s. That is too late for the current
     /// connection attempt, but the next one can use the result.

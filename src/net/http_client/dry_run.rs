@@ -16,7 +16,8 @@ const HIDDEN: &str = "<secret>";
 /// The maximum number of body bytes that a description shows.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
-/// Puts clients into dry-run mode. Clones share their state.
+/// A switch that makes HTTP clients describe their requests instead of sending them. Clones share the record of whether
+/// a request was made.
 #[derive(Clone, Debug, Default)]
 pub struct DryRun {
     happened: Arc<AtomicBool>,
@@ -27,8 +28,8 @@ impl DryRun {
     /// The placeholder for a secret from a file in an offline dry run. It is valid as a URL and as a token.
     pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
 
-    /// Creates a dry run for a machine other than the server. Secret files are not read, and no credentials are looked
-    /// up.
+    /// Creates a dry run that reads no secret files and looks up no credentials. It is for checking a configuration on
+    /// a machine that lacks the server's secrets.
     #[must_use]
     pub fn offline() -> Self {
         DryRun { is_offline: true, ..DryRun::default() }
@@ -39,7 +40,7 @@ impl DryRun {
         self.is_offline
     }
 
-    /// Whether anything would have been sent.
+    /// Returns whether any request was made during this dry run, and so would have been sent in a real one.
     #[must_use]
     pub fn happened(&self) -> bool {
         self.happened.load(Ordering::Relaxed)

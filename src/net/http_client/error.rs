@@ -51,10 +51,11 @@ pub enum ErrorKind {
 pub struct HttpError {
     pub kind: ErrorKind,
     pub message: String,
-    /// The cause alone: `message` without the method and the redacted URL. Empty for a dry run.
+    /// The cause of the failure alone, without the prefix of method and redacted URL that `message` has. Empty for a
+    /// dry run.
     pub reason: String,
-    /// Whether any part of the request may have reached a server (a redirecting one counts).
-    /// If `false`, it certainly has not.
+    /// Whether any part of the request may have reached a server, even one that only redirected it. If `false`, the
+    /// request was certainly not received.
     pub sent: bool,
 }
 
@@ -72,7 +73,8 @@ fn verb(method: &Method) -> String {
     format!("{first}{}", rest.to_ascii_lowercase())
 }
 
-/// The kind and text of a failure inside the client. It becomes an [`HttpError`] once the method and `sent` are added.
+/// A failure inside the HTTP client: its kind and its text. It becomes an [`HttpError`] when the client adds the
+/// request's method and whether anything was sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub kind: ErrorKind,

@@ -30,8 +30,9 @@ pub(super) struct Hop {
 }
 
 impl Hop {
-    /// Returns the next hop, to `target`, as Go's client builds it. Credentials are dropped when it leaves the host
-    /// `origin`. Unless `keeps_body` is set, the body is dropped and a POST becomes a GET.
+    /// Builds the request that follows a redirect to `target`, as Go's client does. Credentials are dropped if `target`
+    /// is outside `origin`, the first request's host, and its subdomains. Unless `keeps_body` is set, the body is
+    /// dropped and a POST becomes a GET.
     pub fn follow(self, target: Target, keeps_body: bool, origin: &str) -> Hop {
         let trusted = self.trusted && is_host_or_below(&target.host, origin);
         let mut headers = self.headers;
@@ -92,8 +93,8 @@ impl Hop {
     }
 }
 
-/// Returns whether the request body must be sent again after a redirect with `status` from the last of `visited` to
-/// `next`.
+/// Returns whether the request body must be sent again when following a redirect with `status` to the URL `next`.
+/// `visited` are the URLs requested so far, in order.
 ///
 /// It must after 307, 308 and 301, and after a 302 that changes only the server. A 301 or 302 back to a visited URL is
 /// an exception, because a script that has accepted the notification may redirect to itself.
@@ -109,15 +110,15 @@ pub(super) fn keeps_body(status: u16, visited: &[Target], next: &Target) -> bool
     }
 }
 
-/// Resolves `Location` against the current URL.
+/// Returns the absolute URL of a redirect, by resolving its `Location` header against `current_url`.
 pub(super) fn resolve(current_url: &str, location: &HeaderValue) -> Result<String, Failure> {
     let text = std::str::from_utf8(location.as_bytes()).ok();
     let joined = text.and_then(|text| url::Url::parse(current_url).and_then(|base| base.join(text)).ok());
     joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
 }
 
-/// Returns whether `host` serves the output of Google Apps Script, which accepts a notification and then redirects
-/// there.
+/// Returns whether `host` is where Google Apps Script serves a script's output. A script accepts the notification and
+/// then redirects there, so such a redirect does not mean that the notification was lost.
 pub(super) fn is_script_output(host: &str) -> bool {
     is_host_or_below(host, "googleusercontent.com")
 }

@@ -61,7 +61,8 @@ fn parse_key(pem: &str) -> Result<PKey<Private>, &'static str> {
     key.filter(|key| key.id() == Id::RSA && key.bits() >= RSA_BITS_MIN).ok_or("key is not a valid RSA private key")
 }
 
-/// Returns the claims of the JWT. Configured claims override the standard ones.
+/// Returns the claims (the JSON payload) of the JWT that is exchanged for an `OAuth2` token. Configured claims override
+/// the standard ones.
 fn claims(config: &OAuth2, jwt: &OAuth2Jwt, now: Time, id: String) -> Value {
     let or = |text: &str, default: &str| if text.is_empty() { default.to_owned() } else { text.to_owned() };
     let mut claims = Map::new();

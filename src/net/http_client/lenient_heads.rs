@@ -13,10 +13,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 const START: &[u8] = b"HTTP/1.";
 const LENGTH: &[u8] = b"content-length";
-/// The header name that replaces `LENGTH`. It has the same length, so it can be written in place.
+/// The name to which an empty `Content-Length` header is renamed, so that hyper ignores it. Both names have the same
+/// length, so the bytes can be overwritten in place.
 const UNKNOWN: &[u8] = b"x-empty-length";
 
-/// A connection whose response heads are repaired. Requests are not pipelined, so a head always starts a read.
+/// Wraps a connection, and renames an empty `Content-Length` header in each response, because hyper would reject it.
+/// Requests are not pipelined, so a response always begins at the start of a read.
 pub(super) struct LenientHeads<T>(pub T);
 
 impl<T: AsyncRead + Unpin> AsyncRead for LenientHeads<T> {

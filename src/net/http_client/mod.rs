@@ -121,8 +121,8 @@ pub struct Response {
     pub body_complete: bool,
     /// The sensitive header values of the request, for redacting a response that repeats them.
     pub sent_secrets: Vec<HeaderValue>,
-    /// The host that responded, if a redirect dropped the request body and led to another server or to a login page.
-    /// The notification then counts as not delivered.
+    /// Set if a redirect dropped the request's body and then led to another server or to a login page. The value is the
+    /// host that responded. The notification then counts as not delivered.
     pub lost_at: Option<String>,
 }
 

@@ -41,8 +41,8 @@ pub(crate) struct TokenSource {
 #[derive(Default)]
 struct State {
     token: Option<Token>,
-    /// Whether the token server wants the secret in the header rather than in the form. `None` until a token request
-    /// has succeeded.
+    /// Whether the token server wants the client secret in a Basic `Authorization` header rather than in the form body.
+    /// `None` until a token request has succeeded.
     secret_in_header: Option<bool>,
 }
 

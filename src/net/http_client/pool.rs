@@ -42,14 +42,16 @@ const HTTP2_PONG_WITHIN: Duration = Duration::from_secs(15);
 const HEADERS_MAX: usize = 1000;
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
-/// The pool's key for a connection. Requests with equal keys can use the same connection.
+/// Identifies the pooled connections that a request can use: those with the same scheme, host, port, proxy and TLS
+/// configuration.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Key {
     https: bool,
     host: String,
     port: u16,
     via: Option<Arc<ProxyServer>>,
-    /// The generation of the TLS configuration that the connection was opened with. 0 without TLS.
+    /// The version number of the TLS configuration that the connection was opened with, or 0 without TLS. The number
+    /// rises when a certificate file changes, so that older connections are not reused.
     tls_generation: u64,
 }
 
@@ -139,8 +141,8 @@ pub(super) struct Lease {
     pub reused: bool,
 }
 
-/// A guard for a request in flight. If it is dropped while `answered` is false, the pooled connections for `key` are
-/// discarded, so that the next request opens a new one.
+/// A guard for a request that awaits its response. If it is dropped before `answered` is set, the pool discards its
+/// connections to that server (`key`), since they may be dead too.
 pub(super) struct InFlight<'a> {
     pub pool: &'a Pool,
     pub key: &'a Key,
@@ -187,7 +189,8 @@ impl Pool {
         Arc::new(Pool { clock, state: Mutex::default() })
     }
 
-    /// Checks out the most recently used connection for `key` that is not known to be closed.
+    /// Returns the most recently used pooled connection to the server that `key` identifies, skipping those that are
+    /// known to be closed.
     pub(super) fn checkout(&self, key: &Key) -> Option<Lease> {
         let now = self.clock.monotonic();
         let mut state = self.lock();
@@ -244,10 +247,10 @@ impl Pool {
         }
     }
 
-    /// Discards the pooled connections for `key`. Requests in flight keep theirs.
+    /// Discards the pooled connections to the server that `key` identifies. Requests in flight keep their connections.
     ///
-    /// Whatever has killed one connection unnoticed, such as a firewall's failover, has probably killed the others too,
-    /// and each of them would cost a failed attempt.
+    /// If one connection has died unnoticed, as in a firewall's failover, the others are probably dead too. Each of
+    /// them would cost a failed attempt.
     fn forget(&self, key: &Key) {
         self.lock().idle.retain(|idle| idle.key != *key);
     }

@@ -1,5 +1,5 @@
-//! The target of a request. Path and query are sent as they were rendered, even with invalid escapes, since webhook
-//! URLs are templates (tests/alertmanager/receivers.md).
+//! Parses the URL of an outgoing request. Its path and query are sent as they are, even with invalid escapes, because
+//! webhook URLs are rendered from templates (tests/alertmanager/receivers.md).
 
 use std::fmt;
 
@@ -42,7 +42,7 @@ impl Target {
         (self.https, &self.host, self.port) == (other.https, &other.host, other.port)
     }
 
-    /// Parses `url`.
+    /// Splits `url` into the scheme, host, port, path and credentials that a request needs.
     ///
     /// # Errors
     /// It is not an absolute `http` or `https` URL. The error's text does not repeat the URL.

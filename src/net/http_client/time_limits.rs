@@ -1,4 +1,5 @@
-//! Time limits for connecting and reading that adapt to a slow receiver, so that no limit prevents a delivery for ever.
+//! Timeouts for connecting and for reading a response. They grow for a slow receiver, so that a timeout that is too
+//! short cannot make every delivery fail.
 
 use std::{
     collections::HashMap,
@@ -21,17 +22,18 @@ use crate::base::{
     durations::{CONNECT_FIRST, CONNECT_PATIENT},
 };
 
-/// How long a connection attempt that has timed out keeps running in the background, to measure its duration. Each
-/// client runs at most `WATCHED_MAX` of them.
+/// How long a connection attempt keeps running in the background after it has timed out. If it still succeeds, its
+/// duration is used to raise the connect timeout. Each client runs at most `WATCHED_MAX` such attempts.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
 const WATCHED_MAX: usize = 4;
-/// The maximum number of destinations with a raised limit. There may be many, because a webhook's host may be a
-/// template.
+/// The maximum number of destinations for which a raised connect timeout is remembered. A webhook's host may be a
+/// template, so the number of destinations is otherwise unbounded.
 const DESTINATIONS_MAX: usize = 1024;
 const DOUBLINGS_MAX: u32 = 7;
 
 tokio::task_local! {
-    /// The `timeout` of the request that this task makes. A token request that it needs inherits the value.
+    /// The configured `timeout` of the HTTP request that the current task is making. If that request first has to fetch
+    /// an `OAuth2` token, the token request inherits the value.
     static TIMEOUT: Option<Duration>;
 }
 
@@ -65,11 +67,11 @@ pub(crate) struct ConnectTimeout {
     pub text: String,
 }
 
-/// The adaptive time limit for connecting, for each destination.
+/// The connect timeout for each destination, which grows if connections to it turn out to be slow.
 ///
-/// An attempt that times out keeps running in the background. If it succeeds after 6 s, the limit becomes 12 s. If it
-/// never succeeds, the limit stays short, so that a node without a route to the receiver leaves each notification to
-/// its peers as quickly as the first.
+/// An attempt that times out keeps running in the background. If it succeeds after 6 s, the timeout becomes 12 s. If it
+/// never succeeds, the timeout stays short. So a node that cannot reach the receiver at all keeps failing fast, and its
+/// peers take over quickly.
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectLimits {
     clock: Clock,

@@ -42,8 +42,8 @@ struct CacheKey {
 struct ConfigCache(Mutex<VecDeque<(CacheKey, Arc<tls::Client>)>>);
 
 impl ConfigCache {
-    /// Returns the cached configuration for these inputs, or builds and caches it. `digest` is the digest of
-    /// `material`.
+    /// Returns the TLS client for `settings` and the certificates and key in `material`, from the cache if possible.
+    /// `digest` is the hash of `material`, and is part of the cache key.
     fn configure(
         &self,
         material: &Material,
@@ -78,7 +78,8 @@ pub(super) struct TlsSetup {
     settings: TlsConfig,
     http2: bool,
     server_name: Option<ServerName>,
-    /// The latest configuration, with the digest of the files it was built from.
+    /// The TLS configuration that was built last, with a hash of the certificates and key in it. The hash reveals when
+    /// their files have changed.
     built: Mutex<Option<([u8; 32], CurrentTls)>>,
 }
 
@@ -89,7 +90,8 @@ impl fmt::Debug for TlsSetup {
 }
 
 impl TlsSetup {
-    /// Creates the setup, and reads and checks the certificates and key that `settings` names.
+    /// Prepares TLS for one HTTP client. It reads and checks the certificates and key that `settings` names, so that a
+    /// bad one is reported at once.
     pub(super) fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
         let server_name = match settings.server_name.as_str() {
             "" => None,
@@ -198,7 +200,7 @@ fn tls_error(text: impl Into<String>) -> HttpConfigError {
 /// The PEM texts of the CA, the client certificate and the key. They are dropped right after use.
 #[derive(Default)]
 struct Material {
-    /// The CA's PEM text, and its origin for error messages. `cert` and `key` have the same form.
+    /// The CA certificate's PEM text, and where it came from (`inline` or `file PATH`) for error messages.
     ca: Option<(String, String)>,
     cert: Option<(String, String)>,
     key: Option<(String, String)>,

@@ -1,4 +1,5 @@
-//! Keeps an abandoned request from arriving later, when its notification may be out of date.
+//! Keeps a request that the client has given up on from reaching the server later, when its notification may be out of
+//! date.
 //!
 //! After an ordinary close, the kernel goes on sending what was written, for minutes during a network outage. So while
 //! any of its requests is unanswered, a connection is set to close with a TCP reset.
@@ -16,8 +17,8 @@ use parking_lot::Mutex;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 
-/// The TCP user timeout of a connection with an abandoned request: it is closed if the server acknowledges no data for
-/// this time.
+/// The `TCP_USER_TIMEOUT` that is set once the client has given up on a request. The kernel then drops the connection
+/// if sent data stays unacknowledged for this long, so that the request cannot arrive late.
 #[cfg(target_os = "linux")]
 const STALL_MAX: Duration = Duration::from_secs(1);
 
@@ -28,10 +29,12 @@ pub(crate) fn set_reset_on_close(stream: &TcpStream, resets: bool) {
     let _ = SockRef::from(stream).set_linger(resets.then_some(Duration::ZERO));
 }
 
-/// Counts the requests of one connection that have no answer. All users of the connection share it.
+/// Counts the requests on one connection that have no response yet. While there are any, closing the connection resets
+/// it, so that they cannot arrive late. All users of the connection share the counter.
 pub(super) struct Unanswered {
     stream: Weak<Mutex<TcpStream>>,
-    /// The number of unanswered requests. An abandoned request is never subtracted.
+    /// The number of requests on this connection that have no response. A request that the client has given up on stays
+    /// counted for good.
     count: Mutex<usize>,
     has_given_up: AtomicBool,
 }
@@ -41,7 +44,8 @@ impl Unanswered {
         Unanswered { stream, count: Mutex::new(0), has_given_up: AtomicBool::new(false) }
     }
 
-    /// Counts a request as unanswered until the returned guard says otherwise. Call it before the request is written.
+    /// Counts one more request as unanswered. It is subtracted again only if the returned guard is dropped with
+    /// `is_answered` set. Call this before the request is written.
     pub(super) fn begin(&self) -> PendingRequest<'_> {
         let mut count = self.count.lock();
         *count += 1;

@@ -64,7 +64,7 @@ pub(super) struct ExportError {
     pub why: String,
     /// Whether a retry may succeed.
     pub retry: bool,
-    /// The delay that the collector asked for.
+    /// The delay before a retry that the collector asked for, if any.
     pub after: Option<Duration>,
 }
 
@@ -115,7 +115,8 @@ impl Collector {
         Ok(Collector { transport, headers, gzip: config.gzip, timeout })
     }
 
-    /// Sends one request. Returns the collector's report if it rejected some spans.
+    /// Sends `message`, an encoded batch of spans, to the collector in one request. Returns the collector's report if
+    /// it rejected some of the spans.
     pub async fn send(&self, message: &[u8]) -> Result<Option<PartialSuccess>, ExportError> {
         let compressed = if self.gzip { Some(compress(message)?) } else { None };
         let message = compressed.as_deref().unwrap_or(message);
@@ -142,7 +143,7 @@ impl Collector {
     }
 }
 
-/// Validates the section without reading its files.
+/// Validates the `tracing` section of the configuration, without reading the files that it names.
 ///
 /// # Errors
 /// The endpoint or a header is invalid.

@@ -1,4 +1,4 @@
-//! The settings of the exporter.
+//! The `tracing` section of the configuration, in the form that the OTLP exporter uses.
 
 use std::time::Duration;
 
@@ -10,10 +10,11 @@ pub struct TracingConfig {
     pub client: TracingClient,
     /// The collector's address, as `host:port`.
     pub endpoint: String,
-    /// The fraction of the traces that start in this process that are recorded, from 0 to 1.
+    /// The sampling rate, from 0 to 1, for traces that start in this process.
     pub sampling_fraction: f64,
     pub insecure: bool,
-    /// The TLS settings, which `insecure` turns off. Their files are relative to the working directory.
+    /// The TLS settings for connecting to the collector, unless `insecure` is set. Their file paths are relative to the
+    /// working directory.
     pub tls: TlsConfig,
     pub headers: Vec<(String, Vec<HeaderValueSource>)>,
     pub gzip: bool,

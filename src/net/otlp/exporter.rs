@@ -21,9 +21,9 @@ use crate::{
 };
 
 const ATTEMPTS_MAX: u32 = 5;
-/// The backoff before the second attempt. It doubles for each further one.
+/// The wait before the first retry of a failed span export. It doubles for each further retry.
 const BACKOFF: Duration = Duration::from_secs(1);
-/// The maximum backoff, which also caps the collector's `Retry-After`.
+/// The longest wait between retries of a span export. It also caps the collector's `Retry-After`.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Minimum time between two warnings about lost spans.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
@@ -127,7 +127,8 @@ impl Exporter {
 }
 
 impl LossWarnings {
-    /// Counts lost spans. Returns the total since the last warning if another warning is due.
+    /// Adds `count` to the number of lost spans. If it is time for another warning, returns the number lost since the
+    /// last one, and resets it.
     fn add(&mut self, count: u64, now: Instant) -> Option<u64> {
         self.lost += count;
         if self.warned_at.is_some_and(|warned_at| now.saturating_duration_since(warned_at) < WARNING_INTERVAL) {
@@ -146,7 +147,7 @@ pub(super) struct Running {
 }
 
 impl Running {
-    /// Closes the queue and waits up to `limit` for it to drain.
+    /// Stops the exporter: closes its queue, and waits up to `limit` for the remaining spans to be sent.
     pub async fn close(mut self, limit: Duration) {
         self.queue.close();
         if timeout(limit, &mut self.task).await.is_err() {

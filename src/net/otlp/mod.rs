@@ -42,7 +42,7 @@ use crate::{
 const CLOSE_GRACE: Duration = Duration::from_secs(5);
 const SERVICE: &str = "alertmanager";
 
-/// The `tracing` section cannot be applied. The previous one stays active.
+/// The error for a `tracing` section that cannot be applied. The previous tracing configuration stays active.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("failed to build a new tracer provider: {0}")]
 pub struct ApplyError(#[from] SetupError);
@@ -80,7 +80,8 @@ pub struct Service<'a> {
 #[derive(Clone, Debug)]
 struct TraceMetrics {
     exported: IntCounter,
-    /// The spans that were lost, by the label `reason`: `queue` or `collector`.
+    /// Counts the spans that were not exported. The label `reason` says whether they were lost in the `queue` or at the
+    /// `collector`.
     lost: IntCounterVec,
 }
 
@@ -118,8 +119,8 @@ impl TraceExport {
         }
     }
 
-    /// Applies `config`; `None` stops the export. The previous exporter drains its queue in the background. Reads
-    /// files, and needs a runtime.
+    /// Starts exporting spans as `config` says, or stops if it is `None`. The previous exporter sends its remaining
+    /// spans in the background. This reads certificate files, and must be called within a Tokio runtime.
     ///
     /// # Errors
     /// The endpoint, headers or TLS settings are unusable. The previous configuration stays active.

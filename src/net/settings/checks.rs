@@ -40,7 +40,8 @@ pub fn required(given: bool, reason: &str) -> Result<(), Stop> {
     required_as(FaultKind::Other, given, reason)
 }
 
-/// Like [`required`], but the failure has the fault kind `kind`.
+/// Fails with the message `reason` unless `given` is true, like [`required`]. The error gets the category `kind`, by
+/// which callers can treat it specially.
 pub fn required_as(kind: FaultKind, given: bool, reason: &str) -> Result<(), Stop> {
     if given { Ok(()) } else { Err(Stop::new(kind, reason)) }
 }

@@ -1,4 +1,5 @@
-//! `http_config` as HTTP clients use it: alternatives such as `password` and `password_file` are one value.
+//! Converts the parsed `http_config` block into the settings that the HTTP client uses. In these, alternatives such as
+//! `password` and `password_file` are merged into one value.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -19,10 +20,11 @@ pub struct HttpConfig {
     pub follow_redirects: bool,
     pub enable_http2: bool,
     pub proxy: ProxyConfig,
-    /// The headers of `http_headers` by canonical name. Each has its values in sending order: `values`, `secrets`,
-    /// `files`.
+    /// The extra request headers from `http_headers`, by canonical name. A header's values are in the order of sending:
+    /// first its `values`, then its `secrets`, then its `files`.
     pub headers: Vec<(String, Vec<HeaderValueSource>)>,
-    /// Whether a `*_ref` key is set. Building a client then fails with `cannot use secret ref without manager`.
+    /// Whether a key such as `password_ref` refers to a secret manager. That is not supported, so building a client
+    /// fails with `cannot use secret ref without manager`.
     pub has_secret_ref: bool,
 }
 

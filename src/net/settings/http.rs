@@ -300,7 +300,8 @@ impl OAuth2 {
         check_proxy(self.proxy_url.as_ref(), &self.no_proxy, self.proxy_from_environment, &self.proxy_connect_header)
     }
 
-    /// Checks that the required keys are set, and that the secret has at most one source.
+    /// Checks the credentials of an `oauth2` block: `client_id` and `token_url` must be set, and the client's secret or
+    /// key may have at most one source.
     ///
     /// # Errors
     /// A key is missing, invalid, or in conflict with another.

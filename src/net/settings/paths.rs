@@ -28,7 +28,7 @@ pub fn join(dir: &Path, path: &mut String) {
 }
 
 impl Tls {
-    /// Resolves the relative file paths of this block against `dir`.
+    /// Resolves the relative certificate and key paths of a `tls_config` block against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         for path in [&mut self.ca_file, &mut self.cert_file, &mut self.key_file] {
             join(dir, path);
@@ -37,7 +37,7 @@ impl Tls {
 }
 
 impl OAuth2 {
-    /// Resolves the relative file paths of this block against `dir`.
+    /// Resolves the relative paths of an `oauth2` block's secret file and TLS files against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         // Alertmanager leaves `client_certificate_key_file` as it is.
         join(dir, &mut self.client_secret_file);
@@ -46,7 +46,7 @@ impl OAuth2 {
 }
 
 impl Http {
-    /// Resolves the relative file paths of this block and its nested blocks against `dir`.
+    /// Resolves the relative file paths of an `http_config` block, and of the blocks inside it, against `dir`.
     pub fn join_paths(&mut self, dir: &Path) {
         if let Some(basic) = &mut self.basic_auth {
             join(dir, &mut basic.username_file);

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
-/// Text that must never be shown. `Debug`, and any dump, print `<secret>`.
+/// A secret such as a password. `Debug` and the printed configuration show `<secret>` in its place.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Secret(pub Arc<str>);
 

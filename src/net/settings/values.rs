@@ -22,7 +22,8 @@ use crate::{
     },
 };
 
-/// The placeholder for a secret in the configuration dump. It is also accepted as input, so that a dump can be loaded.
+/// The placeholder for a secret when the configuration is printed, as by `GET /status`. It is also accepted as input,
+/// so that the printed configuration can be loaded.
 pub const MASK: &str = "<secret>";
 
 /// A type that is parsed from the text of a YAML scalar. A null gives the default value, without validation.
@@ -181,8 +182,8 @@ impl Dump for PushoverDuration {
     }
 }
 
-/// An `http` or `https` URL that is not secret as a whole. The dump hides only its password and secret query
-/// parameters.
+/// An `http` or `https` URL that is not secret as a whole. When the configuration is printed, only its password and
+/// secret query parameters are hidden.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HttpUrl(pub Url);
 
@@ -303,7 +304,8 @@ impl Dump for ProxyUrl {
     }
 }
 
-/// A URL that is kept exactly as it was written, without validation. The dump masks the secrets in it.
+/// A URL that is kept exactly as it was written, without validation. Secrets in it are masked when the configuration is
+/// printed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlText(pub String);
 
@@ -331,7 +333,7 @@ impl Dump for UrlText {
     }
 }
 
-/// Request parameters by name. The dump masks the values of those whose names suggest a secret.
+/// Request parameters by name. When the configuration is printed, a value is masked if its name suggests a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameters(pub BTreeMap<String, String>);
 
@@ -359,7 +361,7 @@ impl Dump for Parameters {
     }
 }
 
-/// A secret string in the configuration. The dump shows [`MASK`] in its place.
+/// A secret string in the configuration. When the configuration is printed, [`MASK`] appears in its place.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecretText(pub Secret);
 
@@ -478,8 +480,8 @@ impl Dump for HostPort {
 pub struct Pattern(pub Option<String>);
 
 impl Pattern {
-    /// Returns the expression `text` with anchors around it. This form is compiled, and appears in route and group
-    /// keys.
+    /// Returns the regular expression `text` anchored at both ends, so that it must match a whole value. The anchored
+    /// form is also what appears in route and group keys.
     #[must_use]
     pub fn anchored(text: &str) -> String {
         format!("^(?:{text})$")

@@ -1,4 +1,4 @@
-//! The client side of TLS.
+//! Makes outgoing TLS connections: does the handshake, and checks the server's certificate.
 
 use std::{
     io,
@@ -17,15 +17,17 @@ use super::{
     verify::{self, Verifier},
 };
 
-/// Which servers a client accepts.
+/// Which server certificates a TLS client accepts.
 #[derive(Clone, Debug)]
 pub enum Trust {
     Roots(Arc<Roots>),
-    /// Any server, as with `insecure_skip_verify`. The server must still have the key of its certificate.
+    /// Accepts any server certificate, as `insecure_skip_verify` asks. The server must still prove that it has the
+    /// certificate's private key.
     Anyone,
 }
 
-/// A client's settings. All clients share one context of OpenSSL, so thousands of receivers cost little.
+/// The settings with which a client makes TLS connections. All clients share one OpenSSL context, so thousands of
+/// receivers cost little memory.
 #[derive(Clone, Debug)]
 pub struct Client {
     pub trust: Trust,

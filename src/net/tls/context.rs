@@ -1,4 +1,5 @@
-//! What clients and servers share: Go's versions, cipher suites, curves and signatures under OpenSSL's names.
+//! The OpenSSL setup that TLS clients and servers share. It selects the same protocol versions, cipher suites, curves
+//! and signature algorithms as Go.
 
 use openssl::{
     error::ErrorStack,
@@ -35,7 +36,7 @@ const SIGNATURES: &str = "rsa_pss_rsae_sha256:ECDSA+SHA256:ed25519:rsa_pss_rsae_
 /// only concerns renegotiation, which is off.
 const LEGACY_SERVER_CONNECT: SslOptions = SslOptions::from_bits_retain(0x4);
 
-/// The protocol versions that one side allows.
+/// The range of TLS versions that a client or server allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
     pub(super) min: TlsVersion,

@@ -73,8 +73,8 @@ impl<'d> Fields<'d> {
         self.list(id::POLICIES).into_iter().filter_map(|(_, policy)| Some(element(policy)?.0.1)).collect()
     }
 
-    /// Returns whether this certificate's `requireExplicitPolicy` takes effect in a chain that has `below` certificates
-    /// below it.
+    /// Returns whether this certificate's `requireExplicitPolicy` constraint demands that the chain has a valid
+    /// certificate policy. That depends on `below`, the number of certificates under this one in the chain.
     pub fn requires_policy(&self, below: usize) -> bool {
         matches!(self.list(id::POLICY_CONSTRAINTS).first(), Some((0x80, [skipped])) if usize::from(*skipped) <= below)
     }
@@ -85,8 +85,8 @@ impl<'d> Fields<'d> {
         matches!(self.pss_hash(), Some([1..=3]))
     }
 
-    /// Returns the rest of the OID, after [`id::HASHES`], of the hash in the RSA-PSS parameters. `None` if they name no
-    /// hash with that prefix.
+    /// Identifies the hash of the certificate's RSA-PSS signature. Returns the part of its OID after the SHA-2 prefix
+    /// [`id::HASHES`], or `None` if the signature names no hash with that prefix.
     fn pss_hash(&self) -> Option<&'d [u8]> {
         let (_, parameters) = *elements(self.algorithm)?.get(1)?;
         let ((FIRST_OPTION, hash), _) = element(parameters)? else { return None };

@@ -18,7 +18,8 @@ pub(super) enum AlternativeName<'d> {
 }
 
 impl<'d> AlternativeName<'d> {
-    /// Converts `name`. Returns `None` if it is of another kind or cannot be read.
+    /// Converts one entry of a certificate's `subjectAltName` from OpenSSL's type. Returns `None` unless it is a
+    /// readable host name, IP address, e-mail address or URI.
     pub fn of(name: &'d GeneralNameRef) -> Option<Self> {
         if let Some(bytes) = name.ipaddress() {
             let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);

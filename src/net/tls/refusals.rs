@@ -1,4 +1,4 @@
-//! Logs refused handshakes, throttled.
+//! Logs failed TLS handshakes of incoming connections, with a rate limit on the warnings.
 
 use std::{collections::BTreeMap, io, net::IpAddr, time::Duration};
 
@@ -18,8 +18,8 @@ const WARNINGS_MAX: usize = 32;
 pub struct RefusalLog(Mutex<BTreeMap<(IpAddr, String), Instant>>);
 
 impl RefusalLog {
-    /// Logs a failed handshake with `peer`. A new refusal is a warning. Repeats, and connections that merely close, as
-    /// health checks do, are logged at level `debug`.
+    /// Logs a failed TLS handshake with `peer`. It is a warning if one side rejected the other, and that was not logged
+    /// recently. Repeats, and connections that merely close, as health checks do, are logged at level `debug`.
     pub fn log(&self, component: &'static str, peer: IpAddr, error: &io::Error) {
         let peer = peer.to_canonical();
         if error.kind() == io::ErrorKind::InvalidData && self.is_due(peer, error.to_string()) {

@@ -62,8 +62,8 @@ impl Roots {
         Arc::clone(SYSTEM.get_or_init(load))
     }
 
-    /// Reads the CA bundle `file` and all files in the colon-separated `folders`. `None` selects the system's default.
-    /// As in Go, overriding one of the two does not turn off the other.
+    /// Loads root certificates from the CA bundle `file` and from all files in the colon-separated `folders`. For
+    /// either argument, `None` selects the system's default. As in Go, setting one does not turn off the other.
     pub(super) fn read(file: Option<&str>, folders: Option<&str>) -> Self {
         let files = file.map_or(SYSTEM_FILES.to_vec(), |file| vec![file]);
         let bundle = files.iter().find_map(|file| read_config(file).ok());

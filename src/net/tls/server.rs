@@ -1,4 +1,4 @@
-//! The server side of TLS.
+//! Accepts incoming TLS connections: does the handshake, and checks client certificates.
 
 use std::{io, sync::Arc};
 
@@ -43,7 +43,8 @@ pub struct ClientCheck {
     pub allowed_names: Option<Vec<String>>,
 }
 
-/// A server that is ready for handshakes.
+/// A configured TLS server, with its certificate and its rules for client certificates. It does the handshake on
+/// incoming connections.
 #[derive(Debug)]
 pub struct Server {
     context: SslContext,

@@ -1,4 +1,4 @@
-//! An encrypted connection.
+//! The async byte stream of a TLS connection, which wraps OpenSSL's stream for both clients and servers.
 
 use std::{
     future::poll_fn,

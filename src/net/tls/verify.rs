@@ -51,7 +51,8 @@ impl Refusal {
         Refusal { text: text.into(), code: None }
     }
 
-    /// Creates a refusal that is not about the issuer, such as for a wrong name, a wrong key usage or a weak key.
+    /// Creates the error for a certificate that is unfit for this use, whoever issued it. Examples are a wrong name, a
+    /// wrong key usage and a weak key.
     fn of_use(text: String) -> Self {
         Refusal { text, code: Some(X509VerifyResult::APPLICATION_VERIFICATION) }
     }
@@ -77,8 +78,8 @@ type Check = dyn Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync;
 #[derive(Clone)]
 pub(super) struct Verifier {
     check: Arc<Check>,
-    /// The result of the check during the handshake, once it has run. An inner `None` means that it must be repeated
-    /// after the handshake.
+    /// The result of checking the peer's certificates during the handshake, set once the check has run. It holds `None`
+    /// if the check could not decide yet, and must be repeated after the handshake.
     early: Arc<OnceLock<Option<Result<(), Refusal>>>>,
 }
 
@@ -106,13 +107,13 @@ impl Verifier {
         verifier
     }
 
-    /// Returns the refusal with which the check ended the handshake, or `None` if it did not.
+    /// Returns why the peer's certificate was rejected during the handshake, or `None` if it was not rejected.
     pub fn refusal(&self) -> Option<Refusal> {
         self.early.get()?.clone()?.err()
     }
 
-    /// Returns the final result after OpenSSL has completed the handshake. It runs the check now if that could not
-    /// decide earlier.
+    /// Returns whether the peer's certificates are accepted, after OpenSSL has completed the handshake. If the check
+    /// during the handshake could not decide, it is run again now.
     pub fn conclude(&self, ssl: &SslRef) -> Result<(), Refusal> {
         match (self.early.get().cloned().flatten(), ssl.peer_certificate()) {
             (Some(verdict), _) => verdict,
@@ -123,7 +124,8 @@ impl Verifier {
         }
     }
 
-    /// Runs the check during the handshake. Returns `None` if the decision has to wait until the handshake is over.
+    /// Checks the peer's certificates during the handshake. Returns `None` if the decision has to wait until the
+    /// handshake is over, because only then can a server see all certificates that its client sent.
     fn judge_early(&self, context: &X509StoreContextRef) -> Option<Result<(), Refusal>> {
         let ssl = X509StoreContext::ssl_idx().ok().and_then(|index| context.ex_data(index));
         if let Some(sent) = ssl.filter(|ssl| !ssl.is_server()).and_then(SslRef::peer_cert_chain) {
@@ -264,8 +266,8 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Checks `path` and its `root` by Go's rules. The caller has verified that each certificate is signed by the next, and
-/// the last one by `root`.
+/// Checks the certificate chain `path` and its `root` by Go's rules, including that they allow the key `usage`. The
+/// caller has verified that each certificate is signed by the next, and the last one by `root`.
 fn check_path(path: &[&Certificate<'_>], root: &Certificate<'_>, usage: Usage) -> Result<(), Refusal> {
     let whole = [path, &[root]].concat();
     for certificate in path {

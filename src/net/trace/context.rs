@@ -23,7 +23,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Extracts the caller's context; `None` if it is missing or invalid.
+    /// Reads the trace context from the `traceparent` and `tracestate` headers of an incoming request. Returns `None`
+    /// if it is missing or invalid.
     #[must_use]
     pub fn of(headers: &HeaderMap) -> Option<Self> {
         let mut given = headers.get_all(TRACEPARENT).iter();
@@ -56,7 +57,8 @@ impl Context {
         is_valid.then_some(Context { trace, span, sampled: flags & SAMPLED != 0, state: None })
     }
 
-    /// Adds the context to `headers`, unless they already have one.
+    /// Writes this trace context to `headers` as `traceparent` and `tracestate`, unless they already have a
+    /// `traceparent`.
     pub fn inject(&self, headers: &mut HeaderMap) {
         if headers.contains_key(TRACEPARENT) {
             return;
@@ -72,7 +74,8 @@ impl Context {
     }
 }
 
-/// Samples a fraction of new traces by the second half of their id, as OpenTelemetry's ratio sampler does.
+/// Decides which new traces are recorded. It picks a fixed fraction of them by the second half of the trace id, as
+/// OpenTelemetry's ratio sampler does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sampler(u64);
 

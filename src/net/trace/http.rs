@@ -7,8 +7,8 @@ use super::{Level, Tracer, context::Context, span::Span, wire::Kind};
 use crate::go::url::Parts;
 
 impl Tracer {
-    /// Opens a server span, following the caller's sampling decision. `route` is the pattern that the path matches, if
-    /// any.
+    /// Opens the span for an incoming HTTP `request`. If the request carries a trace context, its sampling decision is
+    /// followed. `route` returns the route pattern that matches the path, if any, for the span's name.
     #[must_use]
     pub fn incoming<B>(&self, request: &Request<B>, route: impl FnOnce() -> Option<&'static str>) -> Span {
         let Some(inner) = self.active() else { return Span::default() };
@@ -58,7 +58,7 @@ fn set_server(span: &Span, url: &str) {
     }
 }
 
-/// Opens a client span and adds its context to `headers`.
+/// Opens the span for an outgoing HTTP request, and adds its trace context to the request's `headers`.
 #[must_use]
 pub fn outgoing(method: &Method, url: &str, headers: &mut HeaderMap) -> Span {
     let parent = super::current();

@@ -46,7 +46,7 @@ use crate::base::{
 #[repr(u8)]
 enum Level {
     Nothing = 0,
-    /// Only the traces that a remote caller has sampled.
+    /// Records only the traces that a remote caller has marked as sampled. No trace starts in this process.
     Parents = 1,
     /// The traces that a remote caller has sampled, and a fraction of those that start in this process.
     Roots = 2,
@@ -132,7 +132,7 @@ impl Tracer {
         }
     }
 
-    /// Opens a child of a span that is known only by its context.
+    /// Opens a span under the span that the trace context `parent` identifies. Without a `parent`, nothing is traced.
     #[must_use]
     pub fn child_of(&self, parent: Option<&Context>, name: &'static str) -> Span {
         match (&self.0, parent) {
@@ -141,8 +141,8 @@ impl Tracer {
         }
     }
 
-    /// Opens a client span under the current span. Without a current span it is unsampled, so that the callee records
-    /// nothing.
+    /// Opens the span for a call to another service, as a child of the current span. If there is no current span, the
+    /// new one is marked as not sampled, so that the other service records nothing either.
     #[must_use]
     pub fn call(&self, name: &'static str) -> Span {
         let Some(inner) = self.active() else { return Span::default() };
@@ -194,7 +194,7 @@ impl Inner {
         Span::recording(self, context, Some(Parent { span: parent.span, remote }), name, kind, start)
     }
 
-    /// Queues a finished span.
+    /// Puts a finished span into the queue from which it is exported.
     fn finish(&self, span: wire::Span) {
         if let Some(queue) = self.queue.load().as_deref() {
             queue.push(span);

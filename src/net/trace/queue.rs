@@ -1,4 +1,4 @@
-//! The bounded queue of finished spans.
+//! The bounded queue in which finished spans wait until the exporter sends them to the collector in batches.
 
 use std::{collections::VecDeque, mem, time::Duration};
 
@@ -89,7 +89,8 @@ impl Queue {
         self.wake.notify_one();
     }
 
-    /// Waits until a batch is full or [`DELAY_MAX`] has passed. Returns `false` if the queue is closed.
+    /// Waits until it is time to export: a full batch of spans is queued, or a span has waited for [`DELAY_MAX`].
+    /// Returns `false` if the queue is closed.
     pub async fn until_due(&self, clock: &Clock) -> bool {
         let mut deadline: Option<Instant> = None;
         loop {

@@ -19,8 +19,8 @@ use crate::base::clock::Time;
 
 /// The length to which error texts and attribute values are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
-/// OTLP's span flag that says that `IS_REMOTE` is meaningful. `IS_REMOTE` marks a span whose parent is in another
-/// process.
+/// The bit in an OTLP span's `flags` that says that it is known whether the parent span is in another process. The bit
+/// `IS_REMOTE` then gives the answer.
 const KNOWS_REMOTE: u32 = 1 << 8;
 const IS_REMOTE: u32 = 1 << 9;
 /// OTLP's status code for errors.
@@ -147,12 +147,12 @@ impl Span {
         }
     }
 
-    /// Sets an attribute.
+    /// Adds the attribute `key` with `value` to this span, if the span is being recorded.
     pub fn set<V: Into<Value>>(&self, key: &str, value: V) {
         self.update(|_, details| details.attributes.push(attribute(key, value.into())));
     }
 
-    /// Adds an event.
+    /// Adds an event called `name` to this span, stamped with the current time.
     pub fn event(&self, name: &str) {
         self.update(|recording, details| {
             let time_unix_nano = recording.now();
@@ -160,7 +160,7 @@ impl Span {
         });
     }
 
-    /// Sets the error status, replacing an earlier one, and adds an exception event.
+    /// Marks this span as failed with the message `why`, replacing an earlier one, and adds an `exception` event.
     pub fn fail(&self, why: &str) {
         self.update(|recording, details| {
             let attributes = vec![attribute("exception.message", why.into())];
@@ -170,12 +170,14 @@ impl Span {
         });
     }
 
-    /// Sets the error status without adding an event. Use it for a failure that a child span has already recorded.
+    /// Marks this span as failed without adding an `exception` event. Use it for a failure that a child span has
+    /// already recorded.
     pub fn set_error(&self, why: &str) {
         self.update(|_, details| details.failure = Some(why.to_owned()));
     }
 
-    /// Records an HTTP status. 5xx is an error; in a client span 4xx is too.
+    /// Records the HTTP response `status` on this span. A 5xx marks the span as failed, and so does a 4xx for an
+    /// outgoing request.
     pub fn answered(&self, status: StatusCode) {
         self.update(|recording, details| {
             details.attributes.push(attribute("http.response.status_code", status.as_u16().into()));

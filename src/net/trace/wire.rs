@@ -1,4 +1,5 @@
-//! The messages of OTLP, as far as traces need them, with the field numbers of its protocol files.
+//! The protobuf messages of OTLP, OpenTelemetry's export protocol, that are needed to send traces. The field numbers
+//! are those of its `.proto` files.
 
 use prost::Message as _;
 
@@ -182,8 +183,8 @@ pub(crate) fn request(resource: &Resource, scope: &Scope, spans: Vec<Span>) -> V
     ExportRequest { resource_spans }.encode_to_vec()
 }
 
-/// Decodes the collector's response `answer`, and returns how many spans it rejected and why. `None` means a full
-/// success, as which an undecodable response counts too.
+/// Decodes the collector's response `answer`, and returns how many spans it rejected and why. Returns `None` if it
+/// accepted all of them, or if the response cannot be decoded.
 pub(crate) fn rejected(answer: &[u8]) -> Option<PartialSuccess> {
     let partial = ExportResponse::decode(answer).ok()?.partial_success?;
     (partial.rejected_spans != 0 || !partial.error_message.is_empty()).then_some(partial)

@@ -105,8 +105,9 @@ impl WebFile {
         settings
     }
 
-    /// Logs when the file's error changes from `before` to `now`. Only the log can report it, because `/metrics` is
-    /// refused like all other requests.
+    /// Logs that the web configuration file has become invalid, has a different error, or is valid again. `before` and
+    /// `now` are its previous and current errors. Only the log can report this, because `/metrics` is refused too while
+    /// the file is invalid.
     fn log_change(&self, before: Option<&WebFileError>, now: Option<&WebFileError>) {
         if before == now {
             return;

@@ -1,5 +1,5 @@
-//! The `tls_server_config` section for use in other files (`--cluster.tls-config`). It is parsed, validated and built
-//! as in the web configuration file.
+//! Lets other files, such as that of `--cluster.tls-config`, have a `tls_server_config` section. It is parsed,
+//! validated and turned into a TLS server just as in the web configuration file.
 
 use std::path::Path;
 
@@ -21,7 +21,8 @@ pub(crate) struct ServerSection(TlsSection);
 pub(crate) struct ServerTls(TlsSettings);
 
 impl ServerSection {
-    /// Checks the section. Relative paths are resolved against the folder of the file at `base`.
+    /// Validates the `tls_server_config` section. Relative paths are resolved against the folder of `base`, the file
+    /// that contains the section.
     ///
     /// # Errors
     /// A setting is missing or invalid.

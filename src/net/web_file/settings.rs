@@ -25,7 +25,7 @@ pub(crate) struct Settings {
     pub headers: Vec<(HeaderName, HeaderValue)>,
     /// The bcrypt hash of each user's password, by user name. If it is empty, no login is needed.
     pub users: BTreeMap<String, String>,
-    /// The `users` that may only read.
+    /// The names of the users who may only read, and change nothing.
     pub read_only: BTreeSet<String>,
     /// The `users` that may only post alerts.
     pub send_only: BTreeSet<String>,
@@ -159,7 +159,8 @@ impl Settings {
 }
 
 impl TlsSection {
-    /// Validates the section, which comes from the file at `path`. Returns `None` if it does not configure TLS.
+    /// Validates the `tls_server_config` section of the file at `path`. Returns `None` if the section does not
+    /// configure TLS.
     pub fn check(self, path: &Path) -> Result<Option<TlsSettings>, WebFileError> {
         let cert = pem(self.cert, self.cert_file, path);
         let key = pem(self.key, self.key_file, path);
@@ -192,8 +193,8 @@ impl TlsSection {
     }
 }
 
-/// Returns the inline `text` if it is set, otherwise `file`, or `None` if both are empty. A relative path is resolved
-/// against the folder of the file at `base`.
+/// Returns the source of a certificate or key: the inline `text` if it is set, otherwise `file`, or `None` if both are
+/// empty. A relative path is resolved against the folder of the file at `base`.
 fn pem(text: Option<String>, file: Option<String>, base: &Path) -> Option<Pem> {
     let given = |text: Option<String>| text.filter(|text| !text.is_empty());
     let resolved = |file: String| base.parent().unwrap_or(Path::new("")).join(file);

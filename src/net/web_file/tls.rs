@@ -1,4 +1,5 @@
-//! The TLS settings of the web configuration file, rebuilt when it or a file that it names has changed.
+//! Builds the web server's TLS configuration, and rebuilds it when the web configuration file or a certificate or key
+//! file changes.
 
 use std::{path::Path, sync::Arc};
 
@@ -17,7 +18,8 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Acceptor {
     file: Arc<WebFile>,
-    /// Whether HTTP/2 is offered. Read from the file at start only.
+    /// Whether the server offers HTTP/2. Unlike the other settings, it is read from the web configuration file only at
+    /// startup.
     http2: bool,
     built: Mutex<Option<Built>>,
     pub refusals: RefusalLog,
@@ -60,7 +62,8 @@ impl Acceptor {
 }
 
 impl Pem {
-    /// Reads the PEM text; `key` is the setting's name, for errors.
+    /// Returns the PEM bytes, either inline or read from their file. `key` is the name of the setting, for error
+    /// messages.
     fn read(&self, key: &str) -> Result<Vec<u8>, WebFileError> {
         match self {
             Pem::Inline(text) => Ok(text.clone().into_bytes()),
