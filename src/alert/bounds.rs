@@ -1,9 +1,10 @@
-//! Decides whether an explicit resolution ends an alert, when several firings have the same firing number.
+//! Decides whether a posted resolution ends an alert, or belongs to an earlier firing of it that the node could not
+//! tell apart.
 //!
-//! Behind a load balancer a node may receive a new firing before the end of the old one, and take it for a refresh.
-//! Only the posted `startsAt` distinguishes the two, because it depends neither on a node's clock nor on the order of
-//! arrival. So an alert keeps the newest posted start, and the latest start that its resolution *covers*, that is,
-//! applies to. If the newest start is the later of the two, the alert fires.
+//! Behind a load balancer a node may receive a new firing before the end of the old one, and take it for a repeated
+//! post. Only the posted `startsAt` distinguishes the two, because it depends neither on a node's clock nor on the
+//! order of arrival. So an alert keeps two times: the newest posted start, and the latest start to which its resolution
+//! applies. If the newest start is the later of the two, the alert fires.
 
 use chrono::TimeDelta;
 
@@ -13,26 +14,27 @@ use crate::base::{
     durations::{BACKDATED_MAX, SHORT_LIFETIME},
 };
 
-/// Extra times that are needed to merge two copies of an alert with the same firing number. A field is `None` if it has
-/// its default value, so most alerts need no `Bounds` at all.
+/// Extra timestamps of an alert, which decide whether it is firing or resolved when two nodes' copies are merged. A
+/// field is `None` if it has its default value, so most alerts need no `Bounds` at all.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bounds {
-    /// The newest `startsAt` that was posted. The default is the alert's start.
+    /// The newest `startsAt` that was posted for the alert. `None` if it equals the alert's `starts_at`.
     pub newest_start: Option<Time>,
-    /// The latest `startsAt` to which the explicit resolution applies. By default it applies to every start before the
-    /// end.
+    /// For an alert that a post resolved, the latest `startsAt` that this resolution ends. A copy with a later start is
+    /// a new firing. `None` stands for the default, which includes every start before the alert's end.
     pub ended_through: Option<Time>,
     /// For a resolved alert, the `endsAt` of its last firing post, or `Time::MAX_UTC` if that post had none. `None` if
     /// the alert was never posted as firing.
     pub fires_until: Option<Time>,
 }
 
-/// [`Bounds`] with the defaults filled in.
+/// The timestamps that decide whether a merged alert is firing or resolved. They are those of [`Bounds`], with the
+/// defaults filled in from the alert.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EffectiveBounds {
     pub newest_start: Time,
-    /// The latest `startsAt` to which the explicit resolution applies, and the end that it gave. `None` if the alert
-    /// was not resolved explicitly.
+    /// For an alert that a post resolved: the latest `startsAt` that this resolution ends, and the resolution's
+    /// `endsAt`. `None` if no post resolved the alert.
     pub ended: Option<(Time, Time)>,
     pub fires_until: Option<Time>,
 }
@@ -51,8 +53,8 @@ impl EffectiveBounds {
         }
     }
 
-    /// Merges the bounds of two copies of an alert. An explicit resolution is kept only if it applies to the newest
-    /// start.
+    /// Merges the start and end times of two copies of an alert. A resolution is dropped if either copy has a newer
+    /// start than the resolution applies to, because the alert has then fired again.
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         let newest_start = self.newest_start.max(other.newest_start);
@@ -63,7 +65,8 @@ impl EffectiveBounds {
         }
     }
 
-    /// Sets the end and the bounds of `alert`. These bounds must belong to the same firing number as `alert`.
+    /// Writes these times into `alert`, which sets its end and whether it counts as resolved by a post. They must come
+    /// from a copy of the alert with the same `firing_number`.
     pub fn put_into(self, alert: &mut Alert) {
         alert.explicit = self.ended.is_some();
         let end = self.ended.map(|(_, end)| end).or(self.fires_until);
@@ -89,15 +92,16 @@ impl Bounds {
     }
 }
 
-/// Returns the default for the latest start to which a resolution at `end` applies. A resolution ends every firing that
-/// started before `end`, and the firing with `newest_start`, which the receiving node knew.
+/// Returns the latest `startsAt` that a resolution at `end` applies to by default. It applies to every start before
+/// `end`, and also to `newest_start`, the newest start that the receiving node knew.
 fn least_through(end: Time, newest_start: Time) -> Time {
     let before = end.checked_sub_signed(TimeDelta::nanoseconds(1)).unwrap_or(end);
     before.max(newest_start)
 }
 
 impl Alert {
-    /// Makes decoded bounds consistent with the alert, so that merging it with itself changes nothing.
+    /// Makes the extra timestamps (`bounds`) of a decoded alert consistent with its other fields, so that merging the
+    /// alert with itself changes nothing.
     pub fn normalize_bounds(&mut self) {
         if self.bounds.is_some() || self.ends_at == Some(Time::MAX_UTC) {
             let bounds = EffectiveBounds::of(self);
@@ -105,26 +109,29 @@ impl Alert {
         }
     }
 
-    /// Resolves the alert explicitly at `end`. This is for a copy from a peer that has missed the resolution.
+    /// Marks the alert as resolved at `end`, as if by a post. This corrects a firing copy from a peer that has missed
+    /// the resolution.
     pub fn end_at(&mut self, end: Time) {
         let bounds = EffectiveBounds::of(self);
         EffectiveBounds { ended: Some((least_through(end, bounds.newest_start), end)), ..bounds }.put_into(self);
     }
 
-    /// Whether the alert was ever posted as firing under its current firing number.
+    /// Whether the alert was posted as firing since its `firing_number` last changed. It is `false` if only a
+    /// resolution was posted.
     #[must_use]
     pub fn has_fired(&self) -> bool {
         !self.explicit || self.bounds.as_deref().is_some_and(|bounds| bounds.fires_until.is_some())
     }
 
-    /// Returns the end that the last firing post gave, even if the alert was resolved since. `None` if the alert was
-    /// never posted as firing under its current firing number.
+    /// Returns the `endsAt` of the last post in which the alert was firing, even if it was resolved since. `None` if
+    /// only a resolution was posted under its current `firing_number`.
     #[must_use]
     pub fn fires_until(&self) -> Option<Time> {
         EffectiveBounds::of(self).fires_until
     }
 
-    /// Returns the newest `startsAt` that was posted under the current firing number.
+    /// Returns the newest `startsAt` that was posted for the alert's current firing. It can be later than `starts_at`,
+    /// which keeps the earliest.
     #[must_use]
     pub fn newest_start(&self) -> Time {
         self.bounds.as_deref().and_then(|bounds| bounds.newest_start).unwrap_or(self.starts_at)
@@ -132,12 +139,14 @@ impl Alert {
 }
 
 impl Posted<'_> {
-    /// Returns the post's start. A start that was filled in by default is capped at `now`.
+    /// Returns the `startsAt` of the posted alert. If the client gave none, the default is used, but no later than
+    /// `now`.
     fn own_start(&self, now: Time) -> Time {
         if self.start_given { self.starts_at } else { self.starts_at.min(now) }
     }
 
-    /// Returns the bounds of a new firing that begins with this post.
+    /// Returns the timestamps that merges need (newest start, end and resolution) for an alert whose current firing
+    /// begins with this post.
     pub(super) fn initial_bounds(&self, now: Time) -> EffectiveBounds {
         let newest_start = self.own_start(now);
         let is_over = self.ends_at <= now;
@@ -150,18 +159,19 @@ impl Posted<'_> {
         }
     }
 
-    /// Returns the bounds of `alert` after this firing post, which keeps the firing number and moves the end to `end`.
+    /// Returns the timestamps that merges need for `alert`, after this post has kept it firing and moved its end to
+    /// `end`.
     pub(super) fn bounds_after_firing(&self, alert: &Alert, end: Time) -> EffectiveBounds {
         let newest_start =
             if self.start_given { alert.newest_start().max(self.starts_at) } else { alert.newest_start() };
         EffectiveBounds { newest_start, ended: None, fires_until: Some(end) }
     }
 
-    /// Returns the bounds of `alert` after this post has resolved it at `end`.
+    /// Returns the timestamps that merges need for `alert`, after this post has resolved it at `end`.
     ///
     /// As on a single Alertmanager, a resolution ends whatever was posted before it, to any node. That matters because
-    /// a script may give the time of each post as the start, and backdate its end. A repeated resolution does not apply
-    /// to any further starts.
+    /// a script may give the time of each post as the start, and backdate its end. Repeating a resolution does not make
+    /// it end later posts too.
     pub(super) fn bounds_after_end(&self, alert: &Alert, end: Time, now: Time) -> EffectiveBounds {
         let known = EffectiveBounds::of(alert);
         let newest_start = self.bounds_after_firing(alert, end).newest_start;

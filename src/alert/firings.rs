@@ -1,9 +1,9 @@
-//! Predicates that decide whether two copies of an alert, posts or notifications are about the same firing, and which
-//! of two firings is the later. Pure.
+//! Tells the firings of one alert apart, a firing being one period from a start to an end. The predicates decide
+//! whether two copies, posts or notifications of the alert are about the same firing, and which is the later. Pure.
 //!
-//! Firing numbers alone cannot decide that, because a node that has forgotten an alert numbers its firings from 1
-//! again. Times alone cannot either, because scripts backdate their ends and reuse their starts. Each predicate uses
-//! what its caller can know.
+//! Each alert counts its firings, but that number alone cannot decide, because a node that has forgotten the alert
+//! counts from 1 again. Times alone cannot either, because scripts backdate their ends and reuse their starts. So the
+//! predicates combine whichever numbers and times their callers have.
 
 use super::{Alert, Posted};
 use crate::base::{
@@ -11,21 +11,23 @@ use crate::base::{
     durations::{ALERTMANAGER_WAIT_MAX, CLOCK_ERROR, CLOCK_WRONG, END_REPEATED_FOR, HOLD, NETWORK_DELAY},
 };
 
-/// The time of an alert's end or of a notification, with the number of the firing that it belongs to.
+/// When an alert ended or was notified, and which of its firings (the first, the second, and so on) that was about.
 #[derive(Clone, Copy, Debug)]
 pub struct Dated {
     pub firing_number: u64,
     pub at: Time,
 }
 
-/// Whether a firing was accepted or started after `end`, and so is not the firing that ended then.
+/// Whether an alert began to fire after `end`, so that `end` belongs to an earlier firing. `accepted_at` is when a node
+/// first received the firing, and `newest_start` is its latest posted `startsAt`.
 #[must_use]
 #[inline]
 pub fn began_after(accepted_at: Time, newest_start: Time, end: Time) -> bool {
     accepted_at.max(newest_start) > end
 }
 
-/// Whether a resolution that applies to the starts up to `through` also ends the firing with `newest_start`.
+/// Whether a resolution ends an alert whose latest posted `startsAt` is `newest_start`. `through` is the latest start
+/// to which that resolution applies.
 pub(super) fn covers(through: Time, newest_start: Time) -> bool {
     through >= newest_start
 }
@@ -66,23 +68,25 @@ pub(super) fn ends_an_earlier_firing(posted: &Posted<'_>, alert: &Alert, now: Ti
     has_own_start && ended_recently() && expires_soon()
 }
 
-/// Whether `lower` is the later firing, although its firing number is below that of `higher`. Example: firing 3 ended
-/// at time 100, and a new node gives the number 1 to the firing that starts at 200.
+/// Whether the copy `lower` is a later firing of the alert than the copy `higher`, although it has the lower
+/// `firing_number`. Example: firing 3 ends at 10:00, and a new node gives the number 1 to the firing that starts at
+/// 11:00.
 pub(super) fn follows(lower: &Alert, higher: &Alert) -> bool {
     let began = lower.starts_at.min(lower.accepted_at);
     lower.firing_number < higher.firing_number && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began)
 }
 
-/// Whether `new` is a later firing than the explicitly resolved `old`, although its firing number is not higher. A
-/// script may reuse its start, so the test is that `new` was accepted more than `HOLD` after the end of `old`.
+/// Whether the copy `new` is a later firing of the alert than the resolved copy `old`, although its `firing_number` is
+/// not higher. That is assumed if a node first received `new` long after `old` ended (more than `HOLD`). The starts are
+/// not compared, because a script may reuse its start.
 pub(super) fn came_long_after(new: &Alert, old: &Alert) -> bool {
     let is_later = |end: Time| new.accepted_at - end.max(old.accepted_at) > clock::delta(HOLD);
     old.explicit && new.firing_number <= old.firing_number && new.has_fired() && old.ends_at.is_some_and(is_later)
 }
 
-/// Whether `lower` and `higher` are the same firing under different firing numbers. Example: a node gets no post from
-/// time 0 to 300, sees the alert expire, and begins firing 2 at 310. Its peer has had all posts, and gets another for
-/// firing 1 at 320.
+/// Whether two copies of an alert are one uninterrupted firing, although `lower` has a lower `firing_number` than
+/// `higher`. Example: a node misses some posts, sees the alert expire, and counts the next post as firing 2. Its peer
+/// has had all posts, and then gets a newer one, still as firing 1.
 pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
     lower.firing_number < higher.firing_number
         && !lower.explicit
@@ -90,12 +94,13 @@ pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
         && lower.updated_at > higher.updated_at
 }
 
-/// Whether the resolution of `lower` at `end` also ends `higher`, which has a higher firing number. Example: this node
-/// has had firing 3 since time 160, and a peer that missed two firings resolves its firing 1 at 170.
+/// Whether the resolution at `end` in one copy of an alert, `lower`, also ends the copy `higher`, which has counted
+/// more firings. Example: this node has had firing 3 since time 160, and a peer that missed two firings resolves its
+/// firing 1 at 170.
 ///
-/// The resolution does not count if the peer's clock is so far ahead that it takes each firing post for a resolution.
-/// Nor does it count if the same start was posted as firing between `end` and the resolution's arrival, because a
-/// paused peer reads a firing post only after its `endsAt`.
+/// There are two exceptions. The peer's clock may be so far ahead that it takes each firing post for a resolution. Or
+/// the peer was paused, and read a firing post only after its `endsAt`. The sign of that is a firing post with the same
+/// start between `end` and the resolution's arrival.
 pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
     let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, CLOCK_WRONG);
     let goes_on = lower.newest_start() == higher.newest_start()
@@ -110,7 +115,8 @@ pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
         && end > higher.accepted_at
 }
 
-/// Whether `end`, which was remembered of a garbage-collected alert, ends the firing in the peer's copy `alert`.
+/// Whether a peer's firing `alert` is in fact already over. `end` is the resolution that this node remembered when it
+/// garbage-collected its own copy.
 #[must_use]
 pub fn is_collected_end_of(end: Dated, alert: &Alert) -> bool {
     alert.firing_number <= end.firing_number
@@ -118,8 +124,9 @@ pub fn is_collected_end_of(end: Dated, alert: &Alert) -> bool {
         && !clock::is_after(alert.accepted_at, end.at, NETWORK_DELAY)
 }
 
-/// Whether the "resolved" notification that was sent at `notified_at` is about the current firing of `alert`.
-/// `firing_number` is `None` if an Alertmanager sent it, since Alertmanager does not number firings.
+/// Whether a "resolved" notification is about the current firing of `alert`, and not an earlier one. It was sent at
+/// `notified_at`, and gave `ends_at` as the end. `firing_number` is the alert's count of firings at that time, or
+/// `None` if the sender was an Alertmanager, which keeps no such count.
 #[must_use]
 pub fn is_notified_end_of(firing_number: Option<u64>, ends_at: Time, notified_at: Time, alert: &Alert) -> bool {
     firing_number.is_none_or(|firing_number| firing_number >= alert.firing_number)
@@ -127,20 +134,22 @@ pub fn is_notified_end_of(firing_number: Option<u64>, ends_at: Time, notified_at
         && alert.newest_start() <= ends_at
 }
 
-/// Whether `end` is the end of the firing that was `notified`, or of a later firing.
+/// Whether an alert's `end` came after its "firing" notification `notified`, and ends that firing or a later one.
 #[must_use]
 pub fn ends_notified(end: Dated, notified: Dated) -> bool {
     notified.firing_number <= end.firing_number && notified.at < end.at
 }
 
-/// Whether `end` belongs to a firing before the one that was `notified`.
+/// Whether an alert's `end` belongs to an earlier firing than its "firing" notification `notified`, and so does not end
+/// the notified firing.
 #[must_use]
 pub fn precedes_notified(end: Dated, notified: Dated) -> bool {
     end.firing_number < notified.firing_number && end.at <= notified.at
 }
 
-/// Whether an end that was posted at `end_posted_at` belongs to a firing before the one that an Alertmanager notified
-/// at `notified_at`. There is a margin, because Alertmanager sends alerts as they were before its peer wait.
+/// Whether an alert's resolution, posted at `end_posted_at`, belongs to an earlier firing than the one that an
+/// Alertmanager notified at `notified_at`. It must be older by a margin, because Alertmanager sends alerts as they were
+/// before it waited for its peers.
 #[must_use]
 pub fn precedes_alertmanagers(end_posted_at: Time, notified_at: Time) -> bool {
     notified_at - end_posted_at > ALERTMANAGER_WAIT_MAX

@@ -1,4 +1,5 @@
-//! Recognises heartbeats: alerts that always fire, so that their absence can raise an alarm.
+//! Recognises heartbeat alerts by their name. They always fire, so that an external service can notice when
+//! notifications stop.
 
 /// Whether `name` is a usual name for a heartbeat alert, which always fires, or for the receiver of one.
 #[must_use]

@@ -19,7 +19,8 @@ type ByHash<T> = HashMap<u64, Arc<T>, BuildHasherDefault<FingerprintHasher>>;
 pub struct Interner {
     /// The interned strings by their hash. On a collision the newer string replaces the older.
     texts: ByHash<str>,
-    /// The interned lists of label names by [`Names::sketch_of`]. On a collision the newer list replaces the older.
+    /// The interned lists of label names, keyed by a cheap hash ([`Names::sketch_of`]). On a collision the newer list
+    /// replaces the older.
     names: ByHash<Names>,
     scratch: String,
 }

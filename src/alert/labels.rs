@@ -100,7 +100,8 @@ impl Names {
             && pairs.iter().enumerate().all(|(index, (name, _))| self.get(index) == name.as_ref())
     }
 
-    /// A cheap hash of the names. Collisions are likely.
+    /// Returns a cheap hash of the label names in `pairs`, for finding an interned list of the same names. Collisions
+    /// are likely, so the caller has to compare the names too.
     pub(super) fn sketch_of<N: AsRef<str>, V>(pairs: &[(N, V)]) -> u64 {
         let mix = |hash: u64, part: usize| (hash ^ part as u64).wrapping_mul(0x0000_0100_0000_01b3);
         pairs.iter().fold(pairs.len() as u64, |hash, (name, _)| {
@@ -165,7 +166,8 @@ impl Labels {
         Labels { names, values: Arc::from(&**scratch) }
     }
 
-    /// Returns a copy that uses the allocation `names`, which must equal the set's own names.
+    /// Returns a copy of the label set that shares the allocation `names`, to save memory. `names` must equal the set's
+    /// own label names.
     pub(super) fn renamed(&self, names: Arc<Names>) -> Labels {
         debug_assert_eq!(names, self.names);
         Labels { names, values: Arc::clone(&self.values) }
@@ -258,13 +260,14 @@ impl Labels {
         })
     }
 
-    /// The values, concatenated.
+    /// Returns all label values as one string, in the order of their names and without separators.
     #[must_use]
     pub fn joined_values(&self) -> &str {
         self.iter().values
     }
 
-    /// Returns all values with their offsets as one string, to be stored apart from the names. [`value_in`] reads it.
+    /// Returns the packed form of the label values: one string with their offsets and their text. It can be stored
+    /// without the names, and [`value_in`] reads a value from it.
     #[must_use]
     pub fn values_text(&self) -> &str {
         &self.values
@@ -277,7 +280,7 @@ impl Labels {
         self.values.bytes().step_by(LINE).fold(0, |sum, byte| sum ^ byte)
     }
 
-    /// Approximate size in bytes.
+    /// Returns the approximate number of bytes that the names and values take in memory.
     #[must_use]
     pub fn size(&self) -> usize {
         self.names.text.len() + self.values.len()
@@ -332,8 +335,8 @@ impl<'a> Column<'a> {
     }
 }
 
-/// Returns the value at `index` in `text`, which is the [`Labels::values_text`] of a set with `labels` labels. `None`
-/// if `index` is out of range or `text` is malformed.
+/// Returns the label value at `index` from `text`, the packed values that [`Labels::values_text`] returned. `labels` is
+/// the number of labels in that set. `None` if `index` is out of range or `text` is malformed.
 #[must_use]
 pub fn value_in(text: &str, labels: usize, index: usize) -> Option<&str> {
     if index >= labels {

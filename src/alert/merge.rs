@@ -17,19 +17,20 @@ pub enum Change {
     New,
     /// The alert was resolved explicitly. Expiry is not reported as a change.
     Resolved,
-    /// The alert had ended, and fires again. Its firing number is new, unless this node had only missed posts.
+    /// The alert had ended, and fires again. That counts as a new firing, unless the alert had only expired here
+    /// because this node missed posts.
     Refired,
-    /// The annotations, the generator URL, the start or the firing number changed.
+    /// The alert's annotations, generator URL, start or count of firings (`firing_number`) changed.
     Changed,
-    /// Only the annotations or the generator URL of a frequently posted alert changed. That happens at every post of a
-    /// Prometheus pair, or of a rule that prints its value. It is not written to disk, because the next post restores
-    /// the text after a crash.
+    /// Only the annotations or the generator URL of a frequently posted alert changed. That can happen at every post,
+    /// if two Prometheus servers send the alert or an annotation shows the current value. The change is not written to
+    /// disk, because after a crash the next post restores the text.
     Reworded,
-    /// The alert was only known from disk, and a post or a peer has confirmed it. `is_news` says whether there is also
-    /// a change that the peers need.
+    /// The alert had been loaded from disk, and a post or a peer has now confirmed that it is current. `is_news` says
+    /// whether the alert also changed in a way that has to be sent to the peers.
     Confirmed { is_news: bool },
-    /// A refresh that has to reach the disk and the peers: the end has moved far, or a second post has shown that the
-    /// alert is not a one-time event.
+    /// The alert was posted again with the same content, but still has to be written to disk and sent to the peers.
+    /// Either its end has moved much later, or this second post shows that it is not a one-time event.
     Extended,
     /// Only `ends_at` and `updated_at` moved.
     Refreshed,
@@ -42,8 +43,9 @@ impl Change {
         self.is_news() && self != Change::Reworded
     }
 
-    /// Classifies an update of `alert` that left its start, its firing number and its firing or resolved status
-    /// unchanged.
+    /// Returns the kind of change for an update of `alert` that touched at most its text and its end time.
+    /// `has_other_text` says that the annotations or the generator URL changed. `is_extended` says that the update has
+    /// to reach the disk and the peers even with the same text.
     pub(super) fn of_refresh(alert: &Alert, has_other_text: bool, is_extended: bool, now: Time) -> Self {
         let is_posted_often = || {
             !alert.timeout && !alert.is_from_script() && alert.ends_at.is_some_and(|end| end - now <= SHORT_LIFETIME)
@@ -63,7 +65,8 @@ impl Change {
     }
 }
 
-/// The part of [`merge`] that is commutative, associative and idempotent.
+/// Merges two copies of an alert by rules that are commutative, associative and idempotent. [`merge`] adds exceptions
+/// for nodes that have counted the alert's firings differently.
 ///
 /// The copy with the higher firing number wins entirely. If the numbers are equal:
 ///
@@ -99,9 +102,9 @@ fn join(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// Merges two copies of an alert. The higher firing number normally wins, but disconnected nodes number firings
-/// differently. So the times can show that the copy with the lower number is a later firing, is the same firing, or
-/// ends the other.
+/// Merges two copies of an alert. The copy that has counted more firings (`firing_number`) normally wins. But
+/// disconnected nodes count differently, so the timestamps overrule the counts if they show that the other copy is a
+/// later firing, the same firing, or a later resolution.
 #[must_use]
 pub fn merge(a: &Alert, b: &Alert) -> Alert {
     let mut merged = join(a, b);
@@ -129,8 +132,8 @@ pub fn merge(a: &Alert, b: &Alert) -> Alert {
     merged
 }
 
-/// Merges a peer's copy `theirs` into `own` like [`merge`], but distrusts a copy that was dated by a clock ahead of
-/// `now`. Returns `None` if `theirs` is to be ignored.
+/// Merges a peer's copy of an alert, `theirs`, with this node's copy `own`. Unlike [`merge`], it distrusts a copy whose
+/// timestamps lie in the future, since they come from a wrong clock. Returns `None` if `theirs` is to be ignored.
 #[must_use]
 pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> {
     // A peer whose clock is minutes ahead takes firing posts for resolutions. Such a false end must not postpone the
@@ -145,8 +148,9 @@ pub fn merge_from_peer(own: &Alert, theirs: &Alert, now: Time) -> Option<Alert> 
     }
 }
 
-/// Returns the sort key by which a merge picks the copy that supplies annotations and URL. The start comes first,
-/// because the end of an earlier firing may have been posted more recently. The content itself breaks ties.
+/// Returns the sort key that decides which of two copies of an alert supplies the annotations and the generator URL in
+/// a merge. The newer start wins, then the later update, then the greater content. The start comes first, because the
+/// resolution of an earlier firing may be the more recent post.
 fn content(alert: &Alert) -> (Time, Time, &Labels, &str, bool, Zones) {
     (alert.newest_start(), alert.updated_at, &alert.annotations, &*alert.generator_url, alert.timeout, alert.zones)
 }
@@ -167,12 +171,12 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     }
 }
 
-/// Whether a refresh that moved the end of `alert` from `old_end` has to be written and replicated, because the end
-/// that the disk and the peers have could soon pass.
+/// Whether a repeated post, which moved the end of `alert` from `old_end`, has to be written to disk and sent to peers.
+/// That is needed when the end that they know could soon pass.
 ///
-/// With a short lifetime (the time from a post to its end), that is so if the post came when `old_end` was near. With a
-/// long one, it is so whenever the end crosses a line of a time grid. The lines are at most half a lifetime apart, so
-/// the last written end need not be remembered.
+/// For an alert that is posted shortly before its end, it is needed if the post came when `old_end` was near. For a
+/// distant end, time is divided into steps of at most half the remaining time, and it is needed whenever the end moves
+/// into another step. So the last written end need not be remembered.
 pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     if alert.explicit {
         return false;

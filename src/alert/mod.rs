@@ -55,13 +55,15 @@ pub struct Alert {
     pub updated_at: Time,
     /// Whether the post had no `endsAt`, so that `ends_at` was computed from `resolve_timeout`.
     pub timeout: bool,
-    /// Counts the alert's firings, from 1. It rises when the alert fires again after an end, and when a post moves the
-    /// end of a firing alert to an earlier time (docs/developing/notifying.md).
+    /// Counts how often the alert has fired, from 1, so that a merge can tell a new firing from an old one. It rises
+    /// when the alert fires again after an end, and when a post moves the end of a firing alert to an earlier time
+    /// (docs/developing/notifying.md).
     pub firing_number: u64,
-    /// When the first node accepted this firing. A merge keeps the earlier time. A new group's `group_wait` counts from
-    /// here.
+    /// When the alert's current firing was first received by any node. A merge keeps the earlier time. A new group's
+    /// `group_wait` counts from here.
     pub accepted_at: Time,
-    /// Whether the alert was resolved explicitly, by a post whose `ends_at` had passed. Otherwise it can only expire.
+    /// Whether a client resolved the alert, by posting it with an `endsAt` that had passed. It is `false` for an alert
+    /// that fires or has merely expired.
     pub explicit: bool,
     pub zones: Zones,
     /// Extra times that are needed only to merge copies of the alert. `None` if all have their default values.
@@ -73,7 +75,8 @@ pub struct Alert {
 pub struct Zone(pub i16);
 
 impl Zone {
-    /// The zone of the machine that shows the time. It is used for a time that the post did not give.
+    /// Stands for the local time zone of the machine that displays the time. It is used when a posted alert leaves out
+    /// its start or end.
     pub const LOCAL: Zone = Zone(i16::MIN);
 
     /// Returns the offset in seconds east of UTC, or `None` for [`Zone::LOCAL`].
@@ -97,14 +100,15 @@ impl Alert {
         self.ends_at.is_some_and(|end| end <= now)
     }
 
-    /// Returns the alert's phase at `now`, assuming that this node has received every post of the alert.
+    /// Returns whether the alert is firing, expired or resolved at `now`, going by its own times. It does not allow for
+    /// posts that this node may have missed.
     #[must_use]
     pub fn plain_phase(&self, now: Time) -> Phase {
         Phase::without_hold(self, Source::Sender, None, now)
     }
 
-    /// Whether this firing has been posted only once. Times within `ONE_POST` count as one post, because a post reaches
-    /// the nodes of a cluster at slightly different times.
+    /// Whether the alert has been posted only once since it began to fire. Posts within the short time `ONE_POST` count
+    /// as one, because a post reaches the nodes of a cluster at slightly different times.
     #[must_use]
     pub fn is_one_post(&self) -> bool {
         !clock::is_after(self.updated_at, self.accepted_at, ONE_POST)
@@ -182,7 +186,8 @@ pub struct Entry {
     fingerprint: Fingerprint,
     labels: Labels,
     alert: Mutex<Alert>,
-    /// The value of [`Entry::grace_until`] in milliseconds since 1970, or 0 if there is no grace period.
+    /// Until when the node waits for the alert to be posted again after a restart or a pause, as Unix time in
+    /// milliseconds. The value is 0 if no such wait is set. Read it through [`Entry::grace_until`].
     grace: AtomicI64,
     source: AtomicU8,
     was_restored: AtomicBool,
@@ -197,7 +202,8 @@ impl Entry {
         Entry::with_fingerprint(alert.fingerprint(), alert)
     }
 
-    /// Like [`Entry::new`], with a precomputed fingerprint.
+    /// Creates the store's entry for `alert`, like [`Entry::new`]. It takes the `fingerprint` of the labels instead of
+    /// computing it again.
     #[must_use]
     pub fn with_fingerprint(fingerprint: Fingerprint, alert: Alert) -> Self {
         Entry {
@@ -229,14 +235,15 @@ impl Entry {
         self.source.store(source as u8, Ordering::Relaxed);
     }
 
-    /// Whether the alert's current firing was loaded from disk, and so dates from before a restart. This is still true
-    /// after the post that resolves that firing.
+    /// Whether the alert has been firing since before this node restarted, and was loaded from disk. It stays `true`
+    /// after the post that resolves the alert, and is cleared by a later update.
     #[must_use]
     pub fn was_restored(&self) -> bool {
         self.was_restored.load(Ordering::Relaxed)
     }
 
-    /// Clears [`Entry::was_restored`], because the firing that was loaded from disk is over.
+    /// Records that the alert has ended since it was loaded from disk, so that [`Entry::was_restored`] is `false` for
+    /// its next firing.
     pub fn note_end(&self) {
         self.was_restored.store(false, Ordering::Relaxed);
     }
@@ -247,8 +254,8 @@ impl Entry {
         self.grace.store(until.map_or(0, |until| until.timestamp_millis().max(1)), Ordering::Relaxed);
     }
 
-    /// Returns the end of the grace period, which may have passed. `None` if there was none, or if a post or a peer has
-    /// ended it.
+    /// Returns the end of the grace period, in which the node waits for the alert to be posted again after a restart or
+    /// a pause. The time may have passed. `None` if there was no such period, or if a post or a peer has ended it.
     #[must_use]
     #[inline]
     pub fn grace_until(&self) -> Option<Time> {
@@ -261,9 +268,9 @@ impl Entry {
         phase::grace_lasts(self.grace_until(), now)
     }
 
-    /// For an alert that is only known from disk, returns the time until which it causes no notification. That is the
-    /// end of its grace period if [`Alert::outlasts_restart`] holds, and otherwise its own end. `None` for other
-    /// alerts.
+    /// For an alert that was loaded from disk and not confirmed since, returns until when it is kept from causing
+    /// notifications. That is normally the alert's end. An alert that may never be posted again
+    /// ([`Alert::outlasts_restart`]) waits only for a grace period after the restart. `None` for all other alerts.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
         if self.source() != Source::Disk {
@@ -274,14 +281,14 @@ impl Entry {
         if alert.outlasts_restart() { self.grace_until() } else { alert.ends_at }
     }
 
-    /// Whether the alert is only known from disk, and causes no notification unless it is posted again.
+    /// Whether the alert was loaded from disk, and will cause no notification until a new post or a peer confirms it.
     #[must_use]
     pub fn needs_post(&self) -> bool {
         self.unconfirmed_until().is_some() && !self.lock().outlasts_restart()
     }
 
-    /// Whether the alert is only known from disk, and may have been resolved while the node was down. A one-time event
-    /// (see [`Alert::is_event`]) is trusted until its end.
+    /// Whether the alert was loaded from disk, has not been confirmed since, and may have been resolved while the node
+    /// was down. An alert that is posted only once (see [`Alert::is_event`]) is trusted until its end.
     #[must_use]
     pub fn may_be_stale(&self, now: Time) -> bool {
         if self.source() != Source::Disk {
@@ -298,7 +305,8 @@ impl Entry {
         self.weight.load(Ordering::Relaxed) as usize
     }
 
-    /// Returns the hash of the alert's set of receivers. The memory budget is shared fairly among these sets.
+    /// Returns a hash of the set of receivers to which the alert is routed. When memory is full, alerts are evicted
+    /// from the set that uses the most.
     #[must_use]
     pub fn destination(&self) -> u16 {
         self.destination.load(Ordering::Relaxed)
@@ -318,7 +326,8 @@ impl Entry {
         self.labels.get("alertname").unwrap_or("")
     }
 
-    /// Whether the alert is firing, or has expired but is still in its grace period.
+    /// Whether the alert may be firing: its end has not passed, or it has expired but the node is still waiting for a
+    /// new post after a restart or a pause.
     #[must_use]
     pub fn may_fire(&self, now: Time) -> bool {
         let alert = self.lock();

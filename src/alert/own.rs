@@ -6,7 +6,8 @@ use super::{Labels, matcher::Matchers};
 pub const DRILL_ALERT: &str = "CarillonDrill";
 /// The `alertname` of the alert that Carillon raises when it cannot notify a receiver that has a fallback.
 pub const UNDELIVERED_ALERT: &str = "NotificationUndelivered";
-/// The name of the label that distinguishes one [`UNDELIVERED_ALERT`] from another.
+/// The name of the label that makes each [`UNDELIVERED_ALERT`] unique. Carillon raises that alert when it cannot
+/// deliver a notification.
 pub const UNDELIVERED_ID: &str = "undelivered_id";
 
 #[must_use]
@@ -21,7 +22,8 @@ pub fn is_undelivered_alarm(labels: &Labels) -> bool {
     labels.get("alertname") == Some(UNDELIVERED_ALERT) && labels.get(UNDELIVERED_ID).is_some()
 }
 
-/// Whether `matchers` select [`UNDELIVERED_ALERT`] by its `alertname`, with `=` or with a `=~` of plain alternatives.
+/// Whether `matchers` explicitly name [`UNDELIVERED_ALERT`], the alert that Carillon raises when it cannot deliver a
+/// notification. The `alertname` matcher must be an `=`, or an `=~` of plain alternatives.
 #[must_use]
 pub fn name_undelivered_alarm(matchers: &Matchers) -> bool {
     let mut lists = matchers.iter().filter(|matcher| matcher.name() == "alertname").filter_map(|one| one.literals());

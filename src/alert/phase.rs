@@ -30,8 +30,8 @@ use crate::base::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Firing,
-    /// The alert is firing according to the disk only. It may have ended while the node was down, so it causes no
-    /// notification.
+    /// The alert was loaded from disk as firing, and no post or peer has confirmed it since. It may have ended while
+    /// the node was down, so it causes no notification.
     Unconfirmed,
     /// The alert's end has passed, but the node was down or paused. Prometheus gets a grace period to post the alert
     /// again.
@@ -47,47 +47,54 @@ pub enum Phase {
 /// Where this node got an alert's current firing from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The latest post came directly to this node.
+    /// The alert's latest post came directly to this node, from Prometheus or another client.
     Sender,
-    /// This node got a post, but a later post went only to a peer.
+    /// The alert was posted directly to this node, but a later post of it went only to a peer.
     Both,
-    /// This node has the firing only from a peer.
+    /// This node learned of the alert's current firing from a peer, and has not received a post of it.
     Peer,
     /// This node or a peer loaded the alert from disk at its start. No post and no peer has confirmed it since.
     Disk,
 }
 
-/// How many of the known cluster members answered when this node asked them before notifying.
+/// How many of the other cluster nodes answered when this node asked for their state before sending a notification. A
+/// node that did not answer may have newer posts of an alert.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Answered {
     #[default]
     All,
-    /// Some did not answer, but those that did form a majority together with this node.
+    /// Some peers did not answer this node's request for their state, but this node and those that answered are a
+    /// majority of the cluster.
     Most,
-    /// Those that answered do not form a majority together with this node.
+    /// So few peers answered this node's request for their state that, even with this node, they are not a majority of
+    /// the cluster.
     Few,
 }
 
-/// The circumstances that decide which posts of alerts this node may have missed, at one moment.
+/// The facts that tell whether this node may have missed posts of alerts, such as a recent restart or unreachable
+/// peers. If it may have, "resolved" notifications for expired alerts are delayed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PostGaps {
-    /// When the process started, or `None` once [`HOLD`] has passed since. Prometheus may have restarted at the same
-    /// time, and not have posted again yet.
+    /// When the process started, if that was recently (within [`HOLD`]), and `None` otherwise. Prometheus may have
+    /// restarted at the same time, and not have posted its alerts again yet.
     pub started_at: Option<Time>,
     /// When this node last received a post of any alert. `None` if it has received none.
     pub last_post: Option<Time>,
     /// Whether a load balancer was recently seen to spread the posts of one alert over the nodes.
     pub is_balanced: bool,
-    /// Whether this node may run on a copy of another node's data directory: it has the data of a cluster node, runs
-    /// without clustering, and has had no post. The original may be running too.
+    /// Whether this node may have been started on a copy of another node's data directory, while that node is still
+    /// running. It is assumed if the data is a cluster node's, but this node runs without clustering and has received
+    /// no alerts.
     pub may_be_copy: bool,
     pub answered: Answered,
-    /// How far this node's clock is ahead of a peer's, while no majority says which clock is right.
+    /// How far this node's clock is ahead of a peer's. It is set only while no majority of nodes shows which of the two
+    /// clocks is right.
     pub clock_lead: TimeDelta,
 }
 
 impl Phase {
-    /// Returns the phase of `alert` at `now`. `grace_until` is the end of the alert's grace period, if it got one.
+    /// Decides whether this node treats `alert` as firing, as resolved or as in doubt at `now`. `grace_until` is the
+    /// end of the wait for a new post after a restart or a pause, if there is such a wait.
     #[must_use]
     #[inline]
     pub fn of(alert: &Alert, source: Source, grace_until: Option<Time>, post_gaps: &PostGaps, now: Time) -> Self {
@@ -112,14 +119,15 @@ impl Phase {
         }
     }
 
-    /// Returns the phase of `alert`, assuming that this node has missed no post. It is never [`Phase::Held`].
+    /// Like [`Phase::of`], but assumes that this node has missed no post of `alert`. So it never returns
+    /// [`Phase::Held`], which delays the "resolved" notification of an expired alert.
     #[must_use]
     pub fn without_hold(alert: &Alert, source: Source, grace_until: Option<Time>, now: Time) -> Self {
         Phase::of(alert, source, grace_until, &PostGaps::default(), now)
     }
 
-    /// Returns the phase that applies when the notification log has an explicit resolution of this firing. `None` if
-    /// the phase is [`Phase::Ended`] already.
+    /// Returns the alert's new phase once the notification log shows that a client has resolved it. That is always
+    /// [`Phase::Ended`], or `None` if the phase is that already.
     #[must_use]
     pub fn after_logged_end(self) -> Option<Self> {
         (self != Phase::Ended).then_some(Phase::Ended)
@@ -138,16 +146,17 @@ impl Phase {
     }
 }
 
-/// Whether a grace period that ends at `until` is running at `now`. An end that is many minutes ahead does not count,
-/// because it dates from before the clock was set back.
+/// Whether the node is still waiting at `now` for an alert to be posted again after a restart or a pause. `until` is
+/// the end of that wait. An end that is many minutes ahead does not count, because it dates from before the clock was
+/// set back.
 #[inline]
 pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
     until.is_some_and(|until| now < until && until - now <= CLOCK_WRONG)
 }
 
 impl PostGaps {
-    /// Whether a cluster member that did not answer may have a later post of `alert`, which expired at `end`. A node
-    /// that got all posts directly would have got that post too, unless it is cut off from both Prometheus and most
+    /// Whether an unreachable peer may have received a later post of `alert`, which expired here at `end`. That is
+    /// ruled out if this node normally gets every post itself, unless it is cut off from both Prometheus and most
     /// peers.
     fn peer_may_have_later_post(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;

@@ -1,8 +1,9 @@
-//! Classifies a post of a known alert, and applies it. Pure.
+//! Decides what a post means for an alert that is already stored (a repeat, a resolution, a new firing), and updates
+//! the alert. Pure.
 //!
-//! Times merge as in Alertmanager (tests/alertmanager/api.md), with two additions. The end of an earlier firing is
-//! ignored when it arrives after the next firing (`ends_an_earlier_firing`), and a script may date its resolution a few
-//! seconds ahead (`is_resolution`). Only a post can begin a new firing.
+//! Times merge as in Alertmanager (tests/alertmanager/api.md), with two additions. A late resolution is ignored if the
+//! alert has fired again since (`ends_an_earlier_firing`), and a script may date its resolution a few seconds ahead
+//! (`is_resolution`). Only a post can begin a new firing.
 
 use super::{
     Alert, Change, Interner, Posted, Zones,
@@ -19,20 +20,21 @@ use crate::base::{
 pub enum PostEffect {
     /// The alert keeps firing.
     Refresh,
-    /// The alert keeps firing, but its end moves to an earlier time. The firing number rises, because otherwise the
-    /// later end would win when nodes merge their copies.
+    /// The post keeps the alert firing, but moves its end to an earlier time. The alert's `firing_number` is raised,
+    /// because otherwise a peer's copy with the later end would win when nodes merge their copies.
     Shortens,
     /// The alert has expired on this node, but the post shows that it never stopped firing.
     Continues,
     NewFiring,
     Ends,
-    /// The post resolves an earlier firing, and is ignored.
+    /// The post is a late resolution of an earlier firing of the alert, and is ignored.
     Outdated,
     /// The post replaces the alert entirely, because the alert's times come from a clock that was far ahead.
     Replaces,
 }
 
-/// Builds the alert for a post that is new to this node.
+/// Builds the stored form of a posted alert that this node does not have yet. `firing_number` says how often the alert
+/// has fired, and `texts` deduplicates its strings.
 #[must_use]
 pub fn accept(posted: &Posted<'_>, firing_number: u64, now: Time, texts: &mut Interner) -> Alert {
     let mut alert = Alert {

@@ -41,18 +41,20 @@ impl<T> Lookahead<T> {
     }
 }
 
-/// Prefetches the entries, without their texts.
+/// Loads the alerts' entries into the CPU cache, but not the labels and annotations that they point to.
 pub fn prefetch<'a>(entries: impl Iterator<Item = &'a Entry>) {
     let touch = |entry: &Entry| entry.fingerprint.0 ^ u64::from(entry.alert.is_locked());
     black_box(entries.fold(0, |sum, entry| sum ^ touch(entry)));
 }
 
-/// Prefetches the labels. The entries should have been prefetched.
+/// Loads the alerts' label values into the CPU cache. Call [`prefetch`] first, because the entries have to be read to
+/// find the labels.
 pub fn prefetch_labels<'a>(entries: impl Iterator<Item = &'a Entry>) {
     black_box(entries.fold(0, |sum, entry| sum ^ entry.labels.touch()));
 }
 
-/// Prefetches the annotations. The entries should have been prefetched.
+/// Loads the alerts' annotations into the CPU cache. Call [`prefetch`] first, because the entries have to be read to
+/// find the annotations.
 pub fn prefetch_annotations<'a>(entries: impl Iterator<Item = &'a Entry>) {
     // Locking is a memory barrier, so all locks are taken before the reads. Contended entries are skipped.
     let locked: Vec<_> = entries.filter_map(|entry| entry.alert.try_lock()).collect();

@@ -1,10 +1,11 @@
-//! Maps the values of the `severity` label to levels. Routes and notifications do not depend on them.
+//! Maps the many values that people use for the `severity` label to a few ranked levels. Routing and notifications do
+//! not depend on these levels.
 
 /// The level of an alert's `severity` label. The most severe level sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     Critical,
-    /// The second level of scales such as critical, high, medium, low.
+    /// The severity between critical and warning, as in the scale critical, high, medium, low.
     High,
     Warning,
     /// An unknown or missing severity. It may be serious, so it ranks above `Info`.

@@ -1,7 +1,7 @@
 //! Time intervals: recurring windows of wall-clock time that mute a route or make it active.
 //!
-//! Parses the fields of `time_intervals` and checks whether a time is inside (tests/alertmanager/matchers-and-time.md).
-//! Names of intervals, routes and muting are not known here.
+//! This module parses the fields of `time_intervals`, and checks whether a time lies inside an interval
+//! (tests/alertmanager/matchers-and-time.md). Applying intervals to routes is left to its callers.
 
 use std::fmt;
 
@@ -57,8 +57,8 @@ impl TimeInterval {
         self.specs.iter().any(|spec| spec.contains(time))
     }
 
-    /// Returns the number of minutes, from 1 to 60, for which the result of [`Self::contains`] cannot change. `time`
-    /// must be a whole minute.
+    /// Returns for how many minutes after `time`, from 1 to 60, the result of [`Self::contains`] is sure to stay the
+    /// same. A search can skip that far ahead. `time` must be a whole minute.
     #[must_use]
     pub fn steady_minutes(&self, time: Time) -> i64 {
         let of_spec = |spec: &Spec| {
@@ -74,8 +74,8 @@ impl TimeInterval {
     }
 }
 
-/// One element of a time interval. It contains a time if every field that is set does. A field that is set to an empty
-/// list contains no time.
+/// One element of a time interval: a combination of times of day, weekdays, days of the month, months and years. A time
+/// is inside if it satisfies every field that is set. An empty list is never satisfied.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Spec {
     pub times: Option<Vec<TimeRange>>,
@@ -83,7 +83,7 @@ pub struct Spec {
     pub days_of_month: Option<Vec<Range>>,
     pub months: Option<Vec<Range>>,
     pub years: Option<Vec<Range>>,
-    /// The time zone of the other fields. `None` means UTC.
+    /// The time zone in which the interval's times, days, months and years are meant. `None` means UTC.
     pub location: Option<Location>,
 }
 
@@ -181,14 +181,18 @@ impl Range {
     }
 }
 
-/// The fields of a [`Spec`] that are lists of [`Range`].
+/// Names a field of a time interval ([`Spec`]) that holds ranges: weekdays, days of the month, months or years. It
+/// decides how a [`Range`] is parsed and shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Field {
-    /// Sunday is 0. Ranges may wrap: `friday:monday`.
+    /// The `weekdays` field of a time interval, with Sunday as 0. A range may wrap around the week, as in
+    /// `friday:monday`.
     Weekdays,
-    /// Negative days count from the end of the month: -1 is its last.
+    /// The `days_of_month` field of a time interval. Negative days count from the end of the month, so -1 is its last
+    /// day.
     DaysOfMonth,
-    /// January is 1. Other numbers are accepted with a [warning](Field::warning) and never match.
+    /// The `months` field of a time interval, with January as 1. Numbers outside 1 to 12 are accepted with a
+    /// [warning](Field::warning), and never match.
     Months,
     Years,
 }
@@ -248,8 +252,9 @@ impl Field {
         }
     }
 
-    /// Returns a warning if `range` has months outside 1 to 12. Alertmanager 0.35 rejects them, but earlier releases of
-    /// both programs load such a file, and an upgrade must not keep the server from starting.
+    /// Returns a warning if `range` has months outside 1 to 12. Alertmanager 0.35 rejects them. Here they are no error,
+    /// because older releases of Alertmanager and Carillon accept them, and an upgrade must not keep the server from
+    /// starting.
     #[must_use]
     pub fn warning(self, range: Range) -> Option<String> {
         let has_unknown_month = self == Field::Months && (range.begin < 1 || range.end > 12);
@@ -277,7 +282,8 @@ fn month_name(month: i64) -> &'static str {
     usize::try_from(month.saturating_sub(1)).ok().and_then(|index| MONTHS.get(index)).copied().unwrap_or("")
 }
 
-/// Rejects ranges that no month can contain. As in Alertmanager, day -n counts as 28 - n when it is compared here.
+/// Rejects a `days_of_month` range that no month can contain. To compare its start with its end, a negative day -n is
+/// taken as 28 - n, as in Alertmanager.
 fn check_days(range: Range) -> Result<(), TimeIntervalError> {
     let Range { begin, end } = range;
     for day in [begin, end] {

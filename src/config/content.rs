@@ -10,7 +10,8 @@ use crate::go::yaml::{
     scalar::{self, Scalar},
 };
 
-/// The length in bytes up to which a scalar's hash is not cached, because computing it again costs no more.
+/// The hash of a YAML scalar of at most this many bytes is not cached, because computing it again costs no more than a
+/// lookup.
 const SHORT_BYTES_MAX: usize = 54;
 
 /// Hashes the content of `tree`, ignoring comments, spacing, quotes and the order of keys. The result is never 0.
@@ -18,8 +19,8 @@ pub(super) fn hash(tree: &Tree) -> u64 {
     tree.root().map_or(0, |root| of_node(tree, root, &mut HashMap::new())).max(1)
 }
 
-/// Hashes the node `id`. `known` caches the hashes of lists, maps and long scalars, so that an alias does not hash its
-/// anchor again.
+/// Hashes the YAML node `id` and everything below it. `known` caches the hashes of lists, maps and long scalars, so
+/// that a node is not hashed again for each alias that refers to it.
 fn of_node(tree: &Tree, id: NodeId, known: &mut HashMap<NodeId, u64>) -> u64 {
     let is_worth_keeping = !matches!(tree.kind(id), Kind::Scalar { text, .. } if text.len() <= SHORT_BYTES_MAX);
     if is_worth_keeping && let Some(hash) = known.get(&id) {

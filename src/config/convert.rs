@@ -30,7 +30,8 @@ use crate::{
     },
 };
 
-/// Builds the model from `file`, which has been validated and has inherited its globals.
+/// Converts the decoded configuration `file` to the [`Config`] that the program runs with. `file` must have been
+/// validated, and its integrations must have inherited their defaults from `global`.
 ///
 /// # Errors
 /// A regular expression does not compile, or there is no route. Neither can happen with a validated file.

@@ -2,8 +2,8 @@
 
 use super::Config;
 
-/// Returns the path in the file, and advice on what to do, for each integration whose service is retired or about to
-/// be.
+/// Finds the configured integrations whose service the vendor has retired or will retire. Returns each one's key path
+/// in the configuration, with advice on what to do.
 pub fn ending_services(config: &Config) -> Vec<(String, &'static str)> {
     let mut found = Vec::new();
     for (index, receiver) in config.receivers.iter().enumerate() {

@@ -40,8 +40,9 @@ pub fn lacks_variable(text: &str, environment: Environment) -> bool {
     Tree::parse(text).is_ok_and(|mut tree| Expansion::default().apply(&mut tree, environment).is_err())
 }
 
-/// Returns those `places` whose value seems to use an environment variable that is not expanded, each with a warning.
-/// Only names in capitals count, because messages may quote shell commands and the variables of dashboards.
+/// Finds the configuration values among `places` that seem to use an environment variable but will not be expanded, and
+/// returns each with a warning. `is_expanding` says whether `--config.expand-env` is on. Only names in capitals count,
+/// because messages may quote shell commands and the variables of dashboards.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
     places.iter().filter_map(move |place| {
         let value = place.value.as_str();
@@ -68,13 +69,16 @@ fn has_name_between(value: &str, open: &str, close: char) -> bool {
 /// The `$(NAME)` substitutions that were made in a configuration. They are kept to mask the values in dumps and errors.
 #[derive(Clone, Default)]
 pub struct Expansion {
-    /// The YAML values that contained a variable, after expansion.
+    /// The configuration values that contained a `$(NAME)` variable, as they read after the substitution.
     scalars: Vec<String>,
-    /// Maps each expanded YAML value to its text in the file, at its first occurrence.
+    /// Maps each configuration value after substitution back to its original text with `$(NAME)`. If two texts expand
+    /// to the same value, the first is kept.
     written: HashMap<String, String>,
-    /// The value and the `$(NAME)` of each variable, the longest value first.
+    /// The environment variables that were substituted, each as its value and its `$(NAME)` reference. The longest
+    /// value comes first.
     variables: Vec<(String, String)>,
-    /// Each spelling (plain, quoted or escaped) in which a value could appear, with its index in `variables`. Sorted.
+    /// The strings to mask: each variable's value in its plain, quoted and escaped spellings, with the variable's index
+    /// in `variables`. The list is sorted for binary search.
     forms: Vec<(String, usize)>,
 }
 
@@ -126,7 +130,7 @@ impl Expansion {
         Ok(())
     }
 
-    /// Whether nothing was replaced.
+    /// Whether no `$(NAME)` variable was substituted in the configuration.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.scalars.is_empty()
@@ -149,8 +153,8 @@ impl Expansion {
         text
     }
 
-    /// Returns the indices of the variables whose value occurs in `text`. It searches the sorted `forms` instead of
-    /// trying each variable, because each of thousands of receivers may have its own.
+    /// Finds the environment variables whose value occurs in `text`, and returns their indices in `variables`. It uses
+    /// binary search instead of trying each variable, because each of thousands of receivers may have its own.
     fn variables_in(&self, text: &str) -> BTreeSet<usize> {
         let mut found = BTreeSet::new();
         for start in 0..text.len() {
@@ -170,8 +174,8 @@ impl Expansion {
         found
     }
 
-    /// Masks the variables' values in the `dump` of a whole file. Settings that decide routing stay readable, because
-    /// tools compute routes from the dump, and group keys show them anyway.
+    /// Masks the values of environment variables in `dump`, the configuration as the API shows it. Settings that decide
+    /// routing stay readable, because tools compute routes from that text, and group keys show them anyway.
     pub(super) fn hide_in_file(&self, dump: &mut Doc) {
         for (key, value) in entries(dump) {
             match (key, value) {
@@ -239,8 +243,8 @@ impl Expansion {
         }
     }
 
-    /// Masks the variables' values in `error`. An error about an expanded value may quote any part of it, so it gets a
-    /// different message. `file` is the text of the configuration file.
+    /// Masks the values of environment variables in `error`. A message about a setting that contains a variable is
+    /// replaced entirely, because it may quote any part of the value. `file` is the text of the configuration file.
     pub(super) fn hide_from(&self, error: ConfigError, file: &str) -> ConfigError {
         let ConfigError::Invalid { message: said, mut faults } = error else { return error };
         let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places(file) };
@@ -278,8 +282,8 @@ impl Expansion {
     }
 }
 
-/// Returns the spellings (plain, quoted or escaped) in which `value` may appear in a text, each with its replacement
-/// `name`.
+/// Returns the search-and-replace pairs that mask a variable's `value` in a text. Each maps one spelling of the value
+/// (plain, quoted or escaped) to `name`, the variable's `$(NAME)`.
 fn replacements(value: &str, name: &str) -> Vec<(String, String)> {
     if value.is_empty() {
         return Vec::new();

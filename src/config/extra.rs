@@ -33,7 +33,8 @@ pub(super) struct ExtraFile<'p> {
     pub content_hash: u64,
 }
 
-/// Rewrites `error` so that each of its messages names the extra file at `path`, the line and the key.
+/// Rewrites an `error` that was found in the `--config.extra-file` at `path`, so that each message names that file, the
+/// line and the key. `places` gives the line of each key.
 fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
     let ConfigError::Invalid { faults, .. } = error else { return error };
 
@@ -47,8 +48,8 @@ fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
 }
 
 impl<'p> ExtraFile<'p> {
-    /// Reads and parses the extra file at `path`. Its variables are added to `expansion`, so that their values are
-    /// masked too.
+    /// Reads and parses the `--config.extra-file` at `path`. The environment variables that it uses are recorded in
+    /// `expansion`, so that their values are masked like those of the main file.
     pub fn read(
         path: &'p Path,
         environment: Option<Environment>,
@@ -65,14 +66,15 @@ impl<'p> ExtraFile<'p> {
         Ok(ExtraFile { path, places, text, tree, content_hash })
     }
 
-    /// Returns an error that names this file if `faults` is not empty. Their key paths must refer to this file.
+    /// Fails if `faults`, the errors found in the `--config.extra-file`, is not empty. The error names that file and
+    /// looks up each key's line in it. `expansion` masks the values of environment variables.
     pub fn refuse(&self, faults: Vec<Fault>, expansion: &Expansion) -> Result<(), ConfigError> {
         let refused = refuse_faults(&mut Decoder::new(&self.tree, Context::default()), faults);
         refused.map_err(|error| named(self.path, &self.places, expansion.hide_from(error, &self.text)))
     }
 
-    /// Merges all keys except `receivers` into `main`. The receivers are returned instead, since they have to inherit
-    /// from `global` first.
+    /// Merges the settings of the `--config.extra-file` into the `main` configuration, except its receivers. Those are
+    /// returned instead, since they have to inherit from `global` before they are added.
     pub fn add_to(
         &self,
         main: &mut File,
@@ -108,7 +110,8 @@ impl<'p> ExtraFile<'p> {
         Ok(own.receivers)
     }
 
-    /// Decodes [`GLOBAL_KEY`] from this file into `main`, unless this file has errors.
+    /// Copies `global.smtp_auth_oauth2` ([`GLOBAL_KEY`]), the only global setting allowed in the `--config.extra-file`,
+    /// into the `main` configuration. It is skipped if the extra file has errors.
     fn add_global_key(&self, root: NodeId, main: &mut File, decoder: &mut Decoder<'_>) -> Result<(), Stop> {
         let global = main.global.get_or_insert_with(|| Box::new(Global::initial()));
         let node = self.child(root, "global").and_then(|global| self.child(global, GLOBAL_KEY));
@@ -129,8 +132,9 @@ impl<'p> ExtraFile<'p> {
             .map(|(_, value)| *value)
     }
 
-    /// Returns messages about the parts of this file that have no effect: integrations whose receiver `main` lacks, and
-    /// a second YAML document. They are not errors, so that whoever writes the main file can still change it.
+    /// Returns messages about the parts of the `--config.extra-file` that have no effect: a second YAML document, and
+    /// those of its receivers (`own`) that the `main` file lacks. They are not errors, so that the extra file cannot
+    /// block changes to the main file.
     pub fn ignored_parts(&self, main: &File, own: &[Receiver]) -> Vec<String> {
         let known: HashSet<&String> = main.receivers.iter().map(|receiver| &receiver.name).collect();
         let mut parts = Vec::new();
@@ -148,8 +152,8 @@ impl<'p> ExtraFile<'p> {
         format!("{}: the main file has no receiver {}", self.path.display(), quote(&receiver.name))
     }
 
-    /// Appends the integrations of `own` to the receivers of the same name in `main`. Returns the warnings that
-    /// [`Self::ignored_parts`] does not cover.
+    /// Appends the integrations of `own`, the receivers in the `--config.extra-file`, to the receivers of the same name
+    /// in `main`. Returns warnings about variables that are not expanded, and about empty receivers that `main` lacks.
     pub fn add_receivers(&self, main: &mut File, own: Vec<Receiver>, is_expanding: bool) -> Vec<String> {
         let path = self.path.display();
         let unexpanded = environment::unexpanded(&self.places, is_expanding);

@@ -1,5 +1,6 @@
-//! Completes the decoded file in place, so that its dump shows the result: integrations inherit from `global`, and
-//! relative paths are resolved against the file's folder.
+//! Completes a decoded configuration: integrations inherit their defaults from `global`, and relative paths are
+//! resolved against the file's folder. This is done in place, so that the configuration shown by the API has the
+//! results.
 
 use std::{collections::HashSet, path::Path};
 
@@ -17,7 +18,8 @@ use crate::{
 };
 
 /// Lets the integrations of `file` inherit from `global`, and resolves relative paths against `dir`. Returns errors for
-/// missing or contradictory settings, except in blocks that already have one of the `known` errors.
+/// missing or contradictory settings. `known` has the errors found earlier, and blocks with one of those are not
+/// reported again.
 pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     let is_faulty = |path: &str| known.iter().any(|fault| fault.is_within(path));
     let global = file.global.get_or_insert_with(|| Box::new(Global::initial()));

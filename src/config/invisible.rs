@@ -51,8 +51,9 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     ConfigError::Invalid { message, faults }
 }
 
-/// Returns a remark about an invisible character in the line of `fault`, or in another line that may be the cause. An
-/// undefined name may be misspelt where it is defined, and a wrong indentation may break the syntax in a later line.
+/// Looks for an invisible character that may have caused the configuration error `fault`, and returns a remark to
+/// append to its message. It checks the error's own line first. Then it checks the definitions of names if a name is
+/// undefined, or the indentation of all lines after a syntax error.
 fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String> {
     let at = |number: u32| {
         let line = lines.get((number as usize).checked_sub(1)?)?;

@@ -75,13 +75,15 @@ pub struct LoadOptions {
 #[derive(Clone, Debug)]
 pub struct Loaded {
     pub config: Arc<Config>,
-    /// The effective configuration as YAML, with secrets masked. It is `config.original` in `/api/v2/status`.
+    /// The effective configuration as YAML, with secrets masked. `/api/v2/status` shows it as `config.original`.
     pub original: Arc<str>,
-    /// The hash of the main file and the extra file, which is exported as `alertmanager_config_hash`.
+    /// The hash of the text of the configuration file and of `--config.extra-file`. It is exported as the metric
+    /// `alertmanager_config_hash`.
     pub hash: u64,
     /// The hash of the main file alone, without `--config.extra-file`, to compare with an Alertmanager's.
     pub main_hash: u64,
-    /// Why Alertmanager would refuse the main file, or `None` if it has no key that only Carillon knows.
+    /// A message that names the keys in the main configuration file that only Carillon knows, and that Alertmanager
+    /// would refuse. `None` if there are no such keys.
     pub refused_by_alertmanager: Option<String>,
     /// The hash of the configuration's content, secrets included. It is never 0. Comments, spacing, quotes, the order
     /// of keys and values from the environment do not change it.
@@ -175,8 +177,8 @@ pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, Co
     parse_with_places(text, dir, options, |_, _| false).0
 }
 
-/// Like [`parse`], but also returns the path and line of each key that `choice` selects, with its unexpanded value.
-/// These are returned for an invalid configuration too, as long as `text` is YAML.
+/// Like [`parse`], but also returns the keys of the file that the predicate `choice` selects, each with its path, its
+/// line and its value as written. The keys are returned for an invalid configuration too, as long as `text` is YAML.
 pub fn parse_with_places(
     text: &str,
     dir: &Path,
@@ -215,7 +217,8 @@ fn expand_and_decode(text: &str, mut tree: Tree, dir: &Path, options: &LoadOptio
         .map_err(|error| expansion.hide_from(error, text))
 }
 
-/// Runs `work` on a thread whose stack is large enough for the most deeply nested document that is accepted.
+/// Runs `work` on a thread with a large stack, so that parsing even the most deeply nested configuration that is
+/// allowed cannot overflow it.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -256,7 +259,8 @@ pub fn default_http_config() -> HttpConfig {
     http_config(&Http::initial())
 }
 
-/// Returns an error if `decoder` has recorded any, or if `others` is not empty.
+/// Fails if a configuration has any errors: those that `decoder` recorded while reading it, or `others` from later
+/// checks. The returned error lists both kinds.
 fn refuse_faults(decoder: &mut Decoder<'_>, others: Vec<Fault>) -> Result<(), ConfigError> {
     let message = decoder.message().or_else(|| others.first().map(|fault| fault.reason.clone()));
     let Some(message) = message else { return Ok(()) };
@@ -330,7 +334,8 @@ fn decode(
     })
 }
 
-/// Hashes `text` and the values that were expanded in it. The hash is the first six bytes of their MD5, little-endian.
+/// Computes the value of `alertmanager_config_hash` from the configuration `text` and the values that environment
+/// variables were substituted into. It is the first six bytes of their MD5, little-endian.
 fn hash(text: &str, expansion: &Expansion) -> u64 {
     let add = |digest: Md5, value: &str| digest.chain_update([0]).chain_update(value);
     let digest = expansion.values().fold(Md5::new_with_prefix(text), add).finalize();

@@ -45,7 +45,8 @@ impl Config {
     }
 }
 
-/// The parts of `global` that are used at run time. Integrations inherit theirs at load time.
+/// The settings from the `global` section that are needed at run time. The defaults for integrations are not here,
+/// because they are copied into each integration at load time.
 #[derive(Clone, Debug)]
 pub struct Global {
     /// How long an alert without `endsAt` fires. With zero it is resolved on arrival.
@@ -72,10 +73,11 @@ pub struct Route {
     /// The route's labels, including those inherited from its parent. The values are templates.
     pub labels: BTreeMap<String, String>,
     pub routes: Vec<Arc<Route>>,
-    /// The matchers of all routes from the root to this one, joined by `/`. Siblings with equal matchers have the same
-    /// key (tests/alertmanager/matchers-and-time.md).
+    /// The route's key, with which its group keys begin: the matchers of all routes from the root to this one, joined
+    /// by `/`. Siblings with equal matchers have the same key (tests/alertmanager/matchers-and-time.md).
     pub key: Arc<str>,
-    /// A unique id of the route. It is like `key`, but has the route's index among its siblings after each level.
+    /// A unique id of the route: the matchers of all routes from the root to this one. Below the root, each is followed
+    /// by that route's index among its siblings.
     pub id: Arc<str>,
 }
 
@@ -112,23 +114,25 @@ pub struct Receiver {
     pub name: Arc<str>,
     /// The receiver's labels, which always include `name`.
     pub labels: Labels,
-    /// The integrations, ordered by kind as in the dump of the configuration, and then as they are listed in the file.
+    /// The receiver's integrations, grouped by kind in the order in which `/api/v2/status` shows them. Those of one
+    /// kind keep their order in the file.
     pub integrations: Vec<IntegrationConfig>,
 }
 
-/// `event_recorder`: where events are written.
+/// The `event_recorder` section of the configuration: the files, webhooks, Kafka topics and standard output to which
+/// events are written.
 #[derive(Clone, Debug, Default)]
 pub struct EventRecorderConfig {
     pub files: Vec<EventFileOutput>,
     pub webhooks: Vec<EventWebhookOutput>,
     pub kafkas: Vec<EventKafkaOutput>,
-    /// The name of each output that writes to standard output.
+    /// The names of the event recorder's `stdout_outputs`, which write events to standard output.
     pub stdouts: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
 pub struct EventFileOutput {
-    /// The output's name. As for all kinds of output, it is empty if the file gives none.
+    /// The name that the configuration gives to this output of the event recorder. Empty if it gives none.
     pub name: String,
     pub path: PathBuf,
 }

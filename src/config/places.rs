@@ -5,8 +5,8 @@ use std::{collections::HashMap, fmt::Write as _};
 
 use crate::go::yaml::{Kind, NodeId, Tree};
 
-/// The maximum number of keys and list elements that are listed through YAML aliases, which can expand a small file
-/// enormously.
+/// Limits how many keys and list elements are collected by following YAML aliases, because aliases can expand a small
+/// file enormously.
 const ALIASED_PLACES_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 128;
 
@@ -41,12 +41,14 @@ pub(super) fn of_tree(tree: &Tree, is_chosen: Choice) -> Vec<Place> {
     collector.found
 }
 
-/// Maps the path of each of `places` to its line. If a path occurs twice, the first line counts.
+/// Builds a map from each key path in `places`, such as `route.receiver`, to its line in the YAML file. If a path
+/// occurs twice, the first line counts.
 pub fn lines_by_path(places: &[Place]) -> HashMap<&str, u32> {
     places.iter().rev().map(|place| (&*place.path, place.line)).collect()
 }
 
-/// Returns the line of the key at `path`, or else that of the nearest enclosing block that `places` has.
+/// Returns the line of the YAML key at `path`, looked up in `places`, the keys of the file. If the key is missing, it
+/// returns the line of the nearest enclosing block.
 pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
     let mut path = path;
     loop {

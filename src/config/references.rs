@@ -1,4 +1,5 @@
-//! Checks across the file: the root route, and names of receivers and time intervals, which must exist and be unique.
+//! The checks that span several parts of the configuration file: the root route must be valid, and the names of
+//! receivers and time intervals must be defined and unique.
 
 use std::collections::HashSet;
 
@@ -29,8 +30,8 @@ impl Report<'_> {
     }
 }
 
-/// Checks the root route, and the names of receivers and time intervals. Returns the errors, except those that follow
-/// from the `known` ones.
+/// Checks the root route, and that the names of receivers and time intervals are defined and unique. Returns the
+/// errors, except those that are mere consequences of `known`, the errors found earlier.
 pub fn check(file: &File, known: &[Fault]) -> Vec<Fault> {
     let mut report = Report { known, found: Vec::new() };
     // With a whole section misspelt or unreadable, every name in it would be reported as undefined.

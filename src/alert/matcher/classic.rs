@@ -1,4 +1,5 @@
-//! The classic grammar: `{name="value",name=~value}` with classic label names.
+//! Parses matchers with Alertmanager's classic grammar, as in `{name="value",name=~value}`. Label names may have only
+//! ASCII letters, digits, underscores and colons.
 
 use super::{MatchOp, Matcher, MatcherError};
 

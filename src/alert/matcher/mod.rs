@@ -23,13 +23,13 @@ use crate::go::{
 /// The operator of a matcher. The variants are in the order in which matchers are sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MatchOp {
-    /// `=`
+    /// The operator `=`: the label's value equals the matcher's value.
     Equal,
-    /// `!=`
+    /// The operator `!=`: the label's value differs from the matcher's value.
     NotEqual,
-    /// `=~`
+    /// The operator `=~`: the regular expression matches the label's whole value.
     Regex,
-    /// `!~`
+    /// The operator `!~`: the regular expression does not match the label's whole value.
     NotRegex,
 }
 
@@ -118,7 +118,8 @@ pub struct Matcher {
 impl Matcher {
     /// Creates a matcher. Any `name` is accepted. For the regex operators, `value` must be a valid RE2 expression.
     ///
-    /// The expression is not compiled yet. A matcher from a request has to pass [`Matcher::count`] before it is used.
+    /// The expression is neither compiled yet nor checked against the size limit for requests. A matcher from a request
+    /// has to pass that check, [`Matcher::count`], before it is used.
     pub fn new(op: MatchOp, name: impl Into<Box<str>>, value: impl Into<Box<str>>) -> Result<Self, MatcherError> {
         let name = name.into();
         let value = value.into();
@@ -127,8 +128,9 @@ impl Matcher {
         Ok(Matcher { op, name, value, pattern })
     }
 
-    /// Creates a matcher, and charges its regular expression to `budget`. Unlike [`Matcher::new`] followed by
-    /// [`Matcher::count`], it rejects an expression that is too long without parsing it.
+    /// Creates a matcher, and charges its regular expression to `budget`, the size limit for all expressions of a
+    /// silence or filter. Unlike [`Matcher::new`] followed by [`Matcher::count`], it rejects an expression that is too
+    /// long without parsing it.
     pub fn within(budget: &mut PatternBudget, op: MatchOp, name: &str, value: &str) -> Result<Self, MatcherError> {
         if op.is_regex() {
             budget.take_text(value)?;
@@ -205,7 +207,7 @@ impl Matcher {
         self.matches_value(labels.get(&self.name).unwrap_or(""))
     }
 
-    /// Whether a label set without this label matches.
+    /// Whether the matcher matches the empty value, and so also an alert that lacks the label.
     #[must_use]
     pub fn matches_empty(&self) -> bool {
         self.matches_value("")
@@ -268,7 +270,7 @@ impl<'a> Literals<'a> {
         }
     }
 
-    /// Whether no value can match.
+    /// Whether the list of label values that the matcher accepts is empty.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.len() == 0

@@ -26,7 +26,8 @@ pub struct Parsed {
 pub enum Notice {
     /// Only the classic grammar accepts the input, so UTF-8 strict mode will reject it.
     ClassicOnly { input: String, error: MatcherError, suggestion: String },
-    /// Only the classic grammar accepts the input, and the result is probably not what the user meant.
+    /// The input is valid only in the classic grammar, and probably has a typo. `read` is how it was parsed, and
+    /// `meant` is the suggested correction.
     Misread { input: String, read: String, meant: String },
     /// Both grammars accept the input, but yield different matchers.
     Disagreement { input: String },

@@ -54,8 +54,8 @@ impl Matcher {
         Some((typo, meant.ok()?))
     }
 
-    /// Returns an equivalent regex matcher in which [`Matcher::typo`] finds nothing, for a user who meant what they
-    /// wrote. `None` if no such spelling is found.
+    /// Returns an equivalent regex matcher that is spelt so that it causes no typo warning ([`Matcher::typo`]). It is
+    /// suggested to users who did mean what they wrote. `None` if no such spelling is found.
     #[must_use]
     pub fn deliberate(&self) -> Option<Matcher> {
         let op = MatchOp::from_flags(true, self.op.is_equal());
@@ -131,8 +131,8 @@ fn ends_like_a_glob(expression: &str) -> bool {
         && words.any(|word| word.strip_suffix('*').is_some_and(is_stem))
 }
 
-/// Whether a star after `stem` may be meant to repeat its last character, as in `https*`, `errors*` and `100*`. That is
-/// unlikely for a name such as `Prometheus*`.
+/// Whether a `*` after the word `stem` in a regular expression may really be meant to repeat the last character, as in
+/// `https*`, `errors*` and `100*`. In `Prometheus*` it is more likely a shell wildcard by mistake.
 fn may_repeat_its_end(stem: &str) -> bool {
     let has_one_case = !stem.contains(char::is_uppercase) || !stem.contains(char::is_lowercase);
     (has_one_case && stem.ends_with(['s', 'S'])) || stem.chars().all(|c| c.is_ascii_digit())
@@ -169,7 +169,8 @@ fn with_wildcards(pattern: &str) -> String {
     out
 }
 
-/// Turns `mysqld*` into `mysql(d.*)?`. The simpler `mysqld.*` would not match `mysql`, which the original does.
+/// Rewrites each `*` that was meant as a shell wildcard in a regular expression: `mysqld*` becomes `mysql(d.*)?`. The
+/// simpler `mysqld.*` would not match `mysql`, which the original does.
 fn with_any_ending(expression: &str) -> String {
     let mut out = String::new();
     let mut chars = expression.chars().peekable();

@@ -47,7 +47,7 @@ const END: &str = "expected end of input";
 #[derive(Clone, Copy)]
 struct Parser<'a> {
     rest: &'a str,
-    /// The number of characters of the input before `rest`.
+    /// The lexer's position: the number of characters of the input that have been consumed.
     at: usize,
     /// The position, in characters, at which the last token ended.
     last_end: usize,
@@ -120,7 +120,8 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// Parses a label name or value, quoted or not. `expected` is the text for the error if there is none.
+    /// Parses a label name or value, quoted or not. If the next token is neither, the error says that `expected` was
+    /// expected.
     fn text(&mut self, expected: &'static str) -> Result<String, MatcherError> {
         match self.advance(expected)? {
             Some(Token { kind: Kind::Word, text, .. }) => Ok(text.to_owned()),

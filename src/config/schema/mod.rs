@@ -1,5 +1,5 @@
-//! The blocks of the file other than integrations: their keys in the order of a dump, their defaults, and the checks
-//! that need only the block itself.
+//! Defines the sections of the configuration file other than integrations: their keys, their defaults, and the checks
+//! that involve only one section. Keys are declared in the order in which the API shows them.
 
 pub mod observe;
 pub mod route;

@@ -1,4 +1,4 @@
-//! The sections `tracing` and `event_recorder`.
+//! Defines the keys, defaults and checks of the configuration sections `tracing` and `event_recorder`.
 
 use std::collections::HashSet;
 
@@ -66,8 +66,8 @@ impl EventRecorder {
     }
 }
 
-/// Checks the `names` of one kind of event output. Names are optional, so that files written for Alertmanager 0.34
-/// load.
+/// Validates the `names` given to the event recorder's outputs of one `kind`. Names are optional, so that files written
+/// for Alertmanager 0.34 still load.
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
     let mut seen = HashSet::new();
     for name in names.filter(|name| !name.is_empty()) {

@@ -1,4 +1,5 @@
-//! The sections `route`, `inhibit_rules`, `time_intervals` and `mute_time_intervals`.
+//! Defines the keys, defaults and checks of the configuration sections `route`, `inhibit_rules`, `time_intervals` and
+//! `mute_time_intervals`.
 
 use std::collections::BTreeMap;
 
@@ -78,8 +79,8 @@ impl Route {
     }
 }
 
-/// Checks the label names in a deprecated key such as `match` or `match_re`. They must be classic names, whatever the
-/// parse mode.
+/// Checks the label names under a deprecated key such as `match` or `match_re`. They must have the classic form
+/// `[a-zA-Z_][a-zA-Z0-9_]*`, even where UTF-8 names are otherwise allowed.
 fn check_classic_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
     match names.find(|name| !valid_label_name(ParseMode::Classic, name)) {
         Some(name) => Err(Stop::because(format!("invalid label name {}", quote(name)))),
@@ -87,8 +88,8 @@ fn check_classic_names<'a>(mut names: impl Iterator<Item = &'a String>) -> Resul
     }
 }
 
-/// A route's `group_by`, or `None` if it is inherited. An empty list overrides the parent's, but is left out of the
-/// dump, as in Alertmanager.
+/// A route's `group_by`, or `None` if it is inherited. An empty list overrides the parent's. As in Alertmanager, an
+/// empty list is left out when the API shows the configuration.
 #[derive(Clone, Debug, Default)]
 pub struct GroupBy(pub Option<Vec<String>>);
 

@@ -1,5 +1,5 @@
-//! Finds the keys that name files in a fully loaded configuration. There each path is the one that will be opened:
-//! inherited, expanded, and resolved against the configuration's folder if that applies to its key.
+//! Finds the configuration keys that name secret or certificate files. It works on the fully loaded configuration,
+//! where inheritance, variables and relative paths are already resolved, so each path is the one that will be opened.
 
 use std::{collections::HashSet, path::Path};
 
@@ -20,7 +20,8 @@ use crate::{
     net::settings::http::GRANT_JWT,
 };
 
-/// The maps whose keys are chosen by users, so that a key ending in `_file` there does not name a file.
+/// The configuration keys whose values are maps with user-chosen keys. Inside such a map, a key that ends in `_file`
+/// does not name a file.
 const USERS_MAPS: [&str; 9] = [
     "attributes",
     "claims",
@@ -41,7 +42,8 @@ pub struct Finder<'e> {
     found: Vec<SecretFile>,
 }
 
-/// The context that all keys below a block share: their receiver, their file, and whether they are in use.
+/// Where a block of the configuration belongs: to which receiver, to the main or the extra configuration file, and
+/// whether it is in use. The secret files named in the block are reported with this context.
 #[derive(Clone, Copy, Default)]
 struct Owner<'a> {
     receiver: Option<&'a str>,
@@ -124,7 +126,8 @@ impl<'e> Finder<'e> {
         }
     }
 
-    /// Adds the `files` from which HTTP `headers` take their values. These files may be empty.
+    /// Collects the files listed under `files` in the HTTP `headers` settings, so that they are checked too. Unlike
+    /// most secret files, these may be empty.
     fn add_headers(&mut self, path: &str, headers: &[(Doc, Doc)], owner: Owner<'_>) {
         for header in headers {
             let (Doc::Text(name), Doc::Map(entries)) = header else { continue };
@@ -174,7 +177,8 @@ impl<'a> Block<'a> {
         self.get(key).is_some_and(|value| *value != Doc::Null && *value != Doc::from(""))
     }
 
-    /// Whether the file of `key` is read at all, given the other settings in this block.
+    /// Whether the file that the setting `key` names is ever read. Other settings in the same block can make it unused,
+    /// as `service_key` does for `routing_key_file`.
     fn reads(self, key: &str) -> bool {
         let is_jwt = || self.get("grant_type") == Some(&Doc::from(GRANT_JWT));
         match key {

@@ -21,7 +21,8 @@ pub(super) use self::keys::Finder;
 pub use self::probe::is_hanging;
 use self::probe::{Fault, Target};
 
-/// The maximum number of unusable files that the log and the tools list individually.
+/// The maximum number of unusable secret files that the log and the command-line tools list one by one. The rest are
+/// only counted.
 pub const LISTED_MAX: usize = 20;
 
 /// One configuration key that names a secret or certificate file.
@@ -36,17 +37,18 @@ pub struct SecretFile {
     pub shown_path: String,
     receiver: Option<String>,
     target: Target,
-    /// Whether the file is ever read. It is not for a key in `global`, in a receiver without a route, or where another
-    /// key takes precedence.
+    /// Whether the secret file is ever read through this key. It is `false` for a key in `global`, for a receiver that
+    /// no route uses, and where another key takes precedence.
     is_used: bool,
     may_be_empty: bool,
     is_read_at_load: bool,
-    /// Whether the file was empty at the last load, and its integration reads it only then. The secret stays empty
-    /// until the next reload.
+    /// Whether this secret file is read only when the configuration is loaded, and was empty at that time. The secret
+    /// then stays empty until the next reload.
     was_loaded_empty: bool,
 }
 
-/// A file that cannot be used, with the first key that needs it.
+/// A secret or certificate file that cannot be used: what is wrong with it, and the first configuration key that names
+/// it.
 #[derive(Debug)]
 pub struct Unusable<'f> {
     pub file: &'f SecretFile,
@@ -68,14 +70,15 @@ impl SecretFiles {
         Arc::clone(&self.unusable.lock())
     }
 
-    /// Checks the files in use again. It blocks, but gives up on a file that hangs after a short timeout.
+    /// Checks again whether the secret and certificate files in use can be read, and stores the result. It blocks, but
+    /// gives up on a file that hangs after a short timeout.
     pub fn check(&self) {
         let lines = lines(&self.unusable_in_use());
         *self.unusable.lock() = lines;
     }
 
-    /// Checks the files for the first time, and returns a copy with the result. The copy also records which secrets
-    /// were loaded empty.
+    /// Checks the secret and certificate files while the configuration is loaded, and returns a copy of `self` with the
+    /// result. The copy also remembers which files were empty, because some integrations read theirs only at load time.
     pub(super) fn checked_at_load(&self) -> Self {
         let found = self.unusable_in_use();
         let empty: HashSet<&Target> =
@@ -92,9 +95,9 @@ impl SecretFiles {
         unusable(self.files.iter().filter(|file| file.is_used))
     }
 
-    /// Returns the unusable files for a command-line tool, including files that are not in use. A tool knows neither
-    /// the server's working directory nor its variables. So a relative path may also be relative to `dir`, and paths
-    /// with `$(NAME)` are skipped.
+    /// Checks all secret and certificate files for a command-line tool, even unused ones, and returns the unusable
+    /// ones. A tool knows neither the server's working directory nor its environment. So a relative path is also tried
+    /// in `dir`, and paths with `$(NAME)` are skipped.
     #[must_use]
     pub fn unusable_from(&self, dir: &Path) -> Vec<Unusable<'_>> {
         let is_known = |file: &&SecretFile| !file.target.path.to_string_lossy().contains("$(");

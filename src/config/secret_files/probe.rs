@@ -1,4 +1,5 @@
-//! Tries to read files as a notification would, but without consuming a pipe or waiting for a dead mount.
+//! Tests whether secret and certificate files can be read, as sending a notification would read them. It never consumes
+//! a pipe's content, and gives up on a hanging mount.
 
 use std::{
     collections::HashMap,
@@ -64,11 +65,12 @@ impl From<io::Error> for Fault {
     }
 }
 
-/// The abandoned threads that are blocked on a file, each with that file's path. A blocked read cannot be cancelled.
+/// The threads that got stuck reading a secret file, each with that file's path. A blocked read cannot be cancelled, so
+/// they are tracked to avoid starting more.
 #[derive(Default)]
 struct Hanging(Mutex<Vec<(PathBuf, JoinHandle<()>)>>);
 
-/// Tries to read `targets`, and returns the unusable ones, each with its problem.
+/// Tries to read the secret and certificate files `targets`. Returns those that are unusable, each with its problem.
 pub(super) fn faults(targets: &[Target]) -> HashMap<Target, Fault> {
     HANGING.faults(targets, READ_TIMEOUT, try_to_read)
 }
@@ -90,8 +92,9 @@ impl Hanging {
         threads.len() >= HANGING_MAX
     }
 
-    /// Calls `read` for each of `targets` on another thread, and returns the problems. It stops at the first file that
-    /// takes longer than `timeout`. The next call skips that file, and so gets further.
+    /// Calls `read` for each of the files `targets` on another thread, and returns the problems found. It gives up at
+    /// the first file that takes longer than `timeout`. While that file hangs, later calls skip it and so reach the
+    /// files after it.
     fn faults(
         &self,
         targets: &[Target],

@@ -1,4 +1,5 @@
-//! Errors in the command line: Alertmanager's text, and a separate hint.
+//! Builds the errors for an invalid command line. The message is worded as in Alertmanager, and a hint on how to fix
+//! the mistake is kept separately.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
@@ -56,7 +57,8 @@ pub(super) fn unknown(arg: &str) -> String {
     }
 }
 
-/// Returns the detail of `kind` that the `clap` error carries, or the empty string if it has none.
+/// Returns one detail of a `clap` error, such as the offending argument. `kind` selects the detail. The result is empty
+/// if the error has no such detail.
 pub(super) fn context(error: &clap::Error, kind: ContextKind) -> &str {
     match error.get(kind) {
         Some(ContextValue::String(text)) => text,

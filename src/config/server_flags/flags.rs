@@ -1,6 +1,6 @@
-//! The table of flags.
+//! Lists all of the server's command-line flags, each with its name, kind of value, default and help text.
 
-/// How a flag's value is read.
+/// The kind of value that a command-line flag takes: a text, a duration, a number, none, or one text per repetition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Text,

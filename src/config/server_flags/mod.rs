@@ -80,7 +80,7 @@ pub struct Options {
     pub ignores_peers: bool,
     pub shadow: Option<ShadowOptions>,
     pub features: Features,
-    /// All flags with their values.
+    /// Every command-line flag with its effective value, for display.
     pub flags: Vec<ShownFlag>,
     pub log_level: LogLevel,
     pub log_format: LogFormat,
@@ -129,7 +129,7 @@ pub struct ClusterOptions {
     pub label: String,
 }
 
-/// The feature names that may be suggested when `--enable-feature` has an unknown one.
+/// The valid names that an error may suggest when `--enable-feature` is given an unknown one.
 const FEATURES: [&str; 7] = [
     "alert-names-in-metrics",
     "receiver-name-in-metrics",
@@ -167,8 +167,8 @@ impl Features {
         }
     }
 
-    /// Returns why the feature `name` has no effect, if it is accepted only to keep Alertmanager's command line
-    /// working. `None` for all other names.
+    /// Returns the reason why the `--enable-feature` value `name` has no effect in Carillon. Such values are accepted
+    /// only so that Alertmanager's command lines keep working. `None` for all other names.
     #[must_use]
     pub fn why_without_effect(name: &str) -> Option<&'static str> {
         match name {

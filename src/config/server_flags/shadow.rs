@@ -7,11 +7,12 @@ use crate::go::url::Url;
 
 #[derive(Clone, Debug)]
 pub struct ShadowOptions {
-    /// The Alertmanager's URL, without a trailing slash. It may contain a password.
+    /// The URL of the Alertmanager whose alerts and silences this node mirrors (`--shadow.of`), without a trailing
+    /// slash. It may contain a password.
     pub url: String,
     pub shown_url: String,
     pub http_config_file: Option<PathBuf>,
-    /// The `--cluster.label` of the Alertmanager that is shadowed.
+    /// The `--cluster.label` of the Alertmanager whose alerts and silences this node mirrors in shadow mode.
     pub label: String,
 }
 

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::base::spelling::nearest;
 
-/// The flags that only print a text, and are not in the table.
+/// The flags that only print a text and exit. They are missing from `FLAGS`, but are suggested for typos too.
 const PRINTING: [&str; 2] = ["help", "version"];
 /// The maximum number of flags that a hint suggests. With more candidates, there is no hint.
 const SUGGESTIONS_MAX: usize = 2;
@@ -33,7 +33,8 @@ pub(crate) fn duration(name: &str) -> String {
     format!("`--{name}` takes a duration such as 30s, 1h30m or 5d. The units are ms, s, m, h, d and w.")
 }
 
-/// Returns the hint for an argument after `demo`, which takes none.
+/// Returns the hint for a user who gave arguments to the `demo` subcommand, which takes none. `program` is the name by
+/// which the program was called.
 pub(super) fn in_demo(program: &str) -> String {
     format!("`{program} demo` takes no flags or arguments; `{program} demo --help` says what it does.")
 }

@@ -1,5 +1,6 @@
-//! Carillon's own switches also take `=true` and `=false`, since Ansible's role writes each flag with a value.
-//! Alertmanager's switches refuse a value, as they do there.
+//! Lets the boolean flags that only Carillon has take `=true` and `=false`, because the Ansible role for Alertmanager
+//! writes each flag with a value. The boolean flags inherited from Alertmanager refuse a value, as they do in
+//! Alertmanager.
 
 use super::CliError;
 

@@ -29,7 +29,8 @@ fn parse_bytes(text: &str) -> Option<u64> {
     digits.parse::<u64>().ok()?.checked_mul(1 << shift)
 }
 
-/// Typed access to the arguments. A flag that was not given has its default.
+/// Reads the values of parsed command-line flags as texts, durations, sizes or counts. A flag that was not given yields
+/// its default.
 pub(super) struct Values<'a>(pub &'a ArgMatches);
 
 impl Values<'_> {

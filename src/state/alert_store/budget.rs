@@ -1,4 +1,5 @@
-//! The memory budget, `--alerts.max-memory`: accounts for alerts and their groups, and picks the alerts to evict. Pure.
+//! Enforces the memory budget for alerts, `--alerts.max-memory`: counts the bytes that alerts and their groups use, and
+//! picks the alerts to evict. Pure.
 //!
 //! The budget is shared among *destinations*, which are sets of receivers, and within a destination among alert names.
 
@@ -17,8 +18,9 @@ use crate::{
 
 /// The estimated number of bytes that an alert takes in all tables of a node, apart from its texts.
 const ALERT_BYTES: usize = 600;
-/// The size in bytes up to which the only alert of a name is not evicted for another name. Otherwise, in a storm of
-/// many names, each alert would evict the one before it, and none would last until its notification.
+/// If an `alertname` has only one alert, of at most this many bytes, that alert is not evicted to make room for another
+/// name. Otherwise, in a storm of many names, each alert would evict the one before it, and none would last until its
+/// notification.
 const SINGLE_BYTES_MAX: usize = 16 << 10;
 
 /// Returns the number of bytes that `alert` is charged to the memory budget.
@@ -54,7 +56,8 @@ impl IncomingAlert {
     }
 }
 
-/// A function that hashes the set of receivers to which an alert with given labels is routed.
+/// A function that routes an alert by its labels, and returns a hash of the resulting set of receivers. The memory
+/// budget is shared among these sets.
 pub struct Routing(Box<dyn Fn(&Labels) -> u64 + Send + Sync>);
 
 impl Routing {
@@ -85,7 +88,7 @@ impl NameId {
         NameId { destination, hash: (xxh64(name.as_bytes(), 0) >> 32) as u32 }
     }
 
-    /// Returns the range of all ids that have the same destination (set of receivers) as this one.
+    /// Returns the range of the ids of all alert names that are routed to the same set of receivers as this one.
     pub fn neighbours(self) -> RangeInclusive<NameId> {
         NameId { hash: 0, ..self }..=NameId { hash: u32::MAX, ..self }
     }
@@ -99,16 +102,16 @@ impl NameId {
 #[derive(Debug, Default)]
 struct Destination {
     bytes: usize,
-    /// The destination's alert names, ordered by whether their alerts may be evicted for another name, and then by
-    /// their size in bytes.
+    /// The alert names that are routed to this set of receivers, each as `(is evictable, bytes, id)`. The last element
+    /// is thus the largest name that can lose an alert.
     names: BTreeSet<(bool, usize, NameId)>,
 }
 
 #[derive(Debug, Default)]
 struct NameUsage {
     bytes: usize,
-    /// The alerts of this name, the newest last. The newest is evicted first, since it is the least likely to have been
-    /// notified.
+    /// The alerts with this `alertname`, the newest last. The newest is evicted first, since it is the least likely to
+    /// have been notified.
     alerts: Vec<Fingerprint>,
 }
 
@@ -118,11 +121,12 @@ impl NameUsage {
     }
 }
 
-/// The memory budget's decision about a new alert.
+/// Whether a new alert fits the memory budget: it is admitted, it is refused, or another alert has to be evicted first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     Admit,
-    /// The caller has to evict this alert, and then ask again.
+    /// There is no room for the new alert yet. The caller has to evict the alert with this fingerprint, and then ask
+    /// the budget again.
     Evict(Fingerprint),
     Refuse,
 }
@@ -150,7 +154,8 @@ impl Budget {
         self.used() > self.limit / 4 * 3
     }
 
-    /// Returns the limit in bytes, plus the reserve of an eighth for alerts of critical or high severity.
+    /// Returns the memory limit in bytes plus a reserve of one eighth. The reserve lets in serious alerts when the
+    /// budget is full.
     fn hard_limit(&self) -> usize {
         self.limit.saturating_add(self.limit / 8)
     }
@@ -159,7 +164,8 @@ impl Budget {
         self.used().saturating_add(new.bytes) <= self.limit
     }
 
-    /// Whether other alerts may be evicted for `new`. It has to be firing, and take at most a quarter of the budget.
+    /// Whether other alerts may be evicted to make room for `new`. That requires `new` to be firing, and to take at
+    /// most a quarter of the memory budget.
     pub fn may_displace(&self, new: IncomingAlert) -> bool {
         new.fires && new.bytes <= self.limit / 4
     }
@@ -182,11 +188,12 @@ impl Budget {
         if may_use_reserve && needed <= self.hard_limit() { Admission::Admit } else { Admission::Refuse }
     }
 
-    /// Picks the alert to evict for `new`, or `None` if no eviction is fair. `own` is the usage of the name of `new`.
+    /// Picks the alert to evict to make room for `new`, or returns `None` if no alert should give way. `own` is the
+    /// memory already used by alerts with the name and the receivers of `new`.
     ///
-    /// The largest destination (set of receivers) loses an alert to a destination that is less than half its size. The
-    /// margin keeps two from evicting each other in turn. Otherwise the same rule applies to the names within the
-    /// destination of `new`.
+    /// Alerts are accounted by their set of receivers. The largest set loses an alert if it uses at least twice the
+    /// memory of the set of `new`. The margin keeps two sets from evicting each other in turn. Otherwise the same rule
+    /// is applied to the alert names within the set of `new`.
     fn victim_for(&self, new: IncomingAlert, own: Option<&NameUsage>) -> Option<Fingerprint> {
         let home = self.destinations.get(&new.name.destination);
         let home_bytes = home.map_or(0, |home| home.bytes);
@@ -202,8 +209,8 @@ impl Budget {
         if should_evict { self.newest_of(name) } else { None }
     }
 
-    /// Returns the next alert to evict if the usage exceeds the limit and its reserve, and `None` otherwise. That
-    /// happens when known alerts grow or form new groups.
+    /// Returns the next alert to evict if memory use exceeds the limit by more than an eighth, and `None` otherwise.
+    /// Such an excess arises when stored alerts grow or form new groups.
     pub fn excess(&self) -> Option<Fingerprint> {
         if self.used() <= self.hard_limit() {
             return None;
@@ -213,8 +220,8 @@ impl Budget {
         self.newest_of(name)
     }
 
-    /// Returns an alert of the name that uses the most memory in the largest destination (set of receivers). `None` if
-    /// each name there has only one small alert.
+    /// Finds the set of receivers whose alerts use the most memory, and returns one alert of its largest `alertname`.
+    /// `None` if each name in that set has only one small alert.
     pub fn of_largest(&self) -> Option<Fingerprint> {
         let &(is_evictable, _, name) = self.largest()?.names.last()?;
         if is_evictable { self.newest_of(name) } else { None }
@@ -224,7 +231,8 @@ impl Budget {
         self.destinations.values().max_by_key(|destination| destination.bytes)
     }
 
-    /// Removes all alerts from the budget, and returns their fingerprints. Within each name, the newest comes last.
+    /// Removes all alerts from the memory accounting, and returns their fingerprints. Among alerts with the same name,
+    /// the newest comes last.
     pub fn take_all(&mut self) -> Vec<Fingerprint> {
         let old = std::mem::replace(self, Budget { groups: self.groups, ..Budget::new(self.limit) });
         old.names.into_values().flat_map(|name| name.alerts).collect()
@@ -266,7 +274,8 @@ impl Budget {
         });
     }
 
-    /// Removes the alerts of `name` that `stays` rejects. `bytes` is their total size.
+    /// Removes from the memory accounting those alerts of `name` for which `stays` returns `false`. `bytes` is the
+    /// total size of the removed alerts.
     pub fn retain(&mut self, name: NameId, bytes: usize, stays: impl Fn(&Fingerprint) -> bool) {
         self.change(name, |name| {
             name.bytes = name.bytes.saturating_sub(bytes);

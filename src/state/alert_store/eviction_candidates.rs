@@ -1,4 +1,5 @@
-//! Finds the alerts that are evicted first when memory is short: those that are resolved, or only known from disk.
+//! Finds the alerts that are evicted first when memory is short: resolved alerts, and alerts that were loaded from disk
+//! and have not been confirmed by a post or a peer since.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,14 +11,14 @@ use crate::{
     base::clock::Time,
 };
 
-/// The minimum time between two searches for candidates. A search scans all alerts, and an alert storm needs a
-/// candidate for each new alert.
+/// The minimum time between two searches for alerts to evict. A search scans all alerts, which is too slow to repeat
+/// for each new alert of a storm.
 const SEARCH_INTERVAL: TimeDelta = TimeDelta::seconds(1);
 
 type Entries = FingerprintMap<Arc<Entry>>;
 
-/// The alerts that were resolved or only known from disk at the last search, and so are evicted first. An alert may
-/// have been posted again since.
+/// A cached list of the alerts to evict first: those that were resolved, or loaded from disk and not yet confirmed. The
+/// list can be outdated, because an alert may have been posted again since it was made.
 #[derive(Debug, Default)]
 pub(super) struct EvictionCandidates {
     searched_at: Time,
@@ -39,11 +40,11 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl EvictionCandidates {
-    /// Takes a candidate to evict: one of `name`, or else any alert from disk that may be stale. `None` if there is
-    /// none.
+    /// Takes an alert to evict from the list of candidates, or returns `None` if none is suitable. It prefers an alert
+    /// of `name`, and then any alert that was loaded from disk and may have ended meanwhile.
     ///
-    /// With `from_any_name`, any other candidate for the same receivers will do. That is not allowed for an alert
-    /// storm, so that it cannot cost other alerts their "resolved" notification.
+    /// With `from_any_name`, any other candidate with the same receivers will do too. The caller does not allow that
+    /// for the alerts of a storm, which would otherwise cost other alerts their "resolved" notification.
     pub fn take(&mut self, name: NameId, from_any_name: bool, entries: &Entries, now: Time) -> Option<Fingerprint> {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);
@@ -62,7 +63,7 @@ impl EvictionCandidates {
         found
     }
 
-    /// Adds an alert that was resolved since the last search.
+    /// Adds a newly resolved alert to the eviction candidates, without waiting for the next scan of all alerts.
     pub fn add(&mut self, entry: &Entry) {
         self.by_name.entry(NameId::of(entry)).or_default().push(entry.fingerprint());
     }

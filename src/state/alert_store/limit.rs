@@ -25,8 +25,8 @@ pub(super) struct Limiter {
 /// The alerts of one `alertname` that count towards the limit.
 #[derive(Debug, Default)]
 struct AlertsOfName {
-    /// The alerts, ordered by the end that they had at their last change. Refreshes, which only move an end later, do
-    /// not update the order.
+    /// The alerts of one name, ordered by end time. The time here may be too early, because it is not updated when a
+    /// repeated post only extends the alert.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
 }
@@ -36,7 +36,8 @@ impl Limiter {
         Limiter { limit, names: HashMap::new() }
     }
 
-    /// Whether the limit lets `posted` into the store. A new alert that is admitted is counted.
+    /// Whether the limit on alerts per name lets `posted` into the store. An admitted new alert counts towards the
+    /// limit from then on.
     pub(super) fn admits<S: BuildHasher>(
         &mut self,
         posted: &Posted<'_>,
@@ -71,7 +72,8 @@ impl Limiter {
         }
     }
 
-    /// Updates the recorded end of `entry` after a change, which may have moved it to an earlier time.
+    /// Updates the end time that the limiter remembers for `entry`. Call it when the alert changes, because its end may
+    /// have moved to an earlier time.
     pub(super) fn changed(&mut self, entry: &Entry) {
         if self.limit > 0
             && let Some(name) = self.names.get_mut(entry.name())
@@ -95,7 +97,8 @@ impl Limiter {
 }
 
 impl AlertsOfName {
-    /// Stops counting the alert that ended first, to make room for another. Returns `false` if no alert has ended.
+    /// Frees room under the limit by no longer counting the alert that ended first. Returns `false` if no alert of this
+    /// name has ended.
     fn evict_ended<S: BuildHasher>(&mut self, entries: &HashMap<Fingerprint, Arc<Entry>, S>, now: Time) -> bool {
         while let Some((end, fingerprint)) = self.by_end.first().copied() {
             let actual = entries.get(&fingerprint).map_or(end, |entry| end_of(entry));
@@ -127,8 +130,8 @@ impl AlertsOfName {
     }
 }
 
-/// Returns the time from which a new alert may replace `entry` in the count. An alert that is explicitly resolved, or
-/// only known from disk, may be replaced at once.
+/// Returns the time from which `entry` may give up its place under the per-name limit to a new alert. That is normally
+/// its end. An alert that was resolved by a post, or loaded from disk and not yet confirmed, may be replaced at once.
 fn end_of(entry: &Entry) -> Time {
     let alert = entry.lock();
     if alert.explicit || entry.source() == Source::Disk {

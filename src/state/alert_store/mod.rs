@@ -1,8 +1,8 @@
-//! All alerts of this node, in memory.
+//! The alert store, which holds all alerts of this node in memory.
 //!
-//! The store takes posts, and copies of alerts from peers and from the disk. It returns what changed as pairs of
-//! [`Entry`] and [`Change`]. A refresh only moves times inside the entry, which groups and the inhibitor read directly.
-//! The merge rules are in tests/alertmanager/api.md.
+//! It takes posted alerts, and copies of alerts from peers and from the disk. It returns what changed as pairs of
+//! [`Entry`] and [`Change`]. A repeated post only moves times inside the entry, which groups and the inhibitor read
+//! directly. The merge rules are in tests/alertmanager/api.md.
 //!
 //! One lock guards the map, and a batch of posts takes it once. Callbacks run without the lock.
 
@@ -43,8 +43,8 @@ pub use self::{
     dropped::{DropCause, DroppedNames},
 };
 
-/// For an explicitly resolved `alert`, returns until when a stale copy, on an offline node or in a backup, may still
-/// fire. The resolution has to be stored and replicated until then. `None` if it was not resolved explicitly, or never
+/// Returns until when an outdated copy of the resolved `alert`, on an offline node or in a backup, may still be firing.
+/// The resolution has to be stored and replicated until then. `None` if no post resolved the alert, or if it never
 /// fired.
 #[must_use]
 pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
@@ -57,15 +57,15 @@ pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
     Some(until.min(ended_at.checked_add_signed(END_KEPT_MAX)?))
 }
 
-/// Settings of the store.
+/// The limits of the alert store, and how long it remembers removed alerts.
 #[derive(Clone, Copy, Debug)]
 pub struct AlertsConfig {
     /// The maximum number of alerts with one name (`--alerts.per-alertname-limit`). 0 means no limit.
     pub per_alertname_limit: usize,
     /// The memory budget for alerts and their groups in bytes (`--alerts.max-memory`).
     pub memory_max: usize,
-    /// How long the firing number of a garbage-collected alert is remembered. This is the retention of the notification
-    /// log, whose entries have firing numbers too.
+    /// How long the store remembers how often a garbage-collected alert has fired (its firing number). This equals the
+    /// retention of the notification log, whose entries refer to those numbers.
     pub retention: Duration,
 }
 
@@ -74,13 +74,14 @@ pub struct AlertsConfig {
 pub struct PutOutcome {
     /// The alerts that changed, in the order of the batch. An alert that was posted twice may appear twice.
     pub changes: Vec<(Arc<Entry>, Change)>,
-    /// The number of posts that only moved an alert's times.
+    /// The number of posted alerts that were already stored, and changed nothing but their timestamps.
     pub refreshed: usize,
-    /// `alertname` of each post that was dropped because its name is at the limit.
+    /// The `alertname` of each posted alert that was dropped because of `--alerts.per-alertname-limit`.
     pub limited: Vec<Box<str>>,
     /// The number of new firing alerts that were refused because the memory budget is full.
     pub refused: usize,
-    /// The time of the latest earlier post of these alerts that went only to a peer. It is a sign of a load balancer.
+    /// The time of the latest earlier post of these alerts that a peer received and this node did not. `None` if no
+    /// such post is known. A missed post suggests that a load balancer spreads posts over the nodes.
     missed_post: Option<Time>,
 }
 
@@ -91,8 +92,8 @@ pub struct Usage {
     pub limit: usize,
     /// When an alert was last refused or evicted for lack of memory. `None` if that has never happened.
     pub full_at: Option<Time>,
-    /// The `alertname` that uses the most memory among the alerts of the largest set of receivers. `None` if each name
-    /// there has only one small alert.
+    /// The `alertname` that uses the most memory, within the set of receivers whose alerts use the most. `None` if each
+    /// name in that set has only one small alert.
     pub largest: Option<String>,
 }
 
@@ -130,7 +131,7 @@ impl Alerts {
         self.post_tracker.lock().note_post(&self.clock);
     }
 
-    /// Applies the alerts of one request.
+    /// Adds or updates the alerts that one API request posted, and returns what changed and what was dropped.
     pub fn put(&self, batch: &[Posted<'_>], now: Time) -> PutOutcome {
         // This starts the grace periods after a pause of the process. That has to happen before the posts that end
         // them.
@@ -159,16 +160,17 @@ impl Alerts {
         self.write().insert(alert, Source::Peer, now)
     }
 
-    /// Like [`Alerts::insert`], for an alert that the peer knows only from disk and so cannot confirm.
+    /// Like [`Alerts::insert`], for an alert that the peer has only loaded from its disk, and so cannot confirm as
+    /// current.
     pub fn insert_only_on_disk(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Disk, now)
     }
 
     /// Adds an alert that was loaded from disk when the node started at `start`. Returns whether there was room for it.
     ///
-    /// The alert gets a grace period, because it may have ended or fired again while the node was down. An alert that
-    /// has ended gets one only if `is_in_doubt` says so. An alert that a script resolved gets none, because only
-    /// Prometheus repeats a resolution.
+    /// The alert may have ended or fired again while the node was down. So it gets a grace period, in which the node
+    /// waits for Prometheus to post it again. An alert that has ended gets one only if `is_in_doubt` returns `true`. An
+    /// alert that a script resolved gets none, because only Prometheus repeats a resolution.
     pub fn restore(&self, alert: &Alert, start: Time, is_in_doubt: impl FnOnce() -> bool) -> bool {
         let Some((entry, _)) = self.write().restore(alert, Source::Disk, start) else { return false };
 
@@ -208,8 +210,8 @@ impl Alerts {
         self.memory_max.store(bytes, Ordering::Relaxed);
     }
 
-    /// Sets the function that maps an alert to its set of receivers. The memory budget is shared fairly among these
-    /// sets.
+    /// Sets the function that maps an alert to its set of receivers. When memory is full, alerts are evicted from the
+    /// set that uses the most.
     pub fn set_routing(&self, routing: Routing) {
         self.write().set_routing(routing);
     }
@@ -246,8 +248,8 @@ impl Alerts {
         self.read().budget.is_nearly_full()
     }
 
-    /// Notes that this node may run on a copy of another node's data directory ([`PostGaps::may_be_copy`]). The next
-    /// post clears that.
+    /// Notes that this node may run on a copy of another node's data directory, so that its stored alerts are not to be
+    /// trusted ([`PostGaps::may_be_copy`]). The next posted alert clears the flag.
     pub fn set_may_be_copy(&self) {
         self.post_tracker.lock().may_be_copy = true;
     }
@@ -257,8 +259,8 @@ impl Alerts {
         self.post_tracker.lock().clock_lead = lead;
     }
 
-    /// Returns what is known about the posts that this node may have missed. After a long pause of the process, it
-    /// first gives a grace period to the alerts that expired meanwhile or soon will.
+    /// Returns the facts that tell whether this node may have missed posts of alerts. If the process was just paused
+    /// for long, it first postpones the expiry of the affected alerts, so that Prometheus can post them again.
     #[must_use]
     pub fn post_gaps(&self) -> PostGaps {
         // The lock keeps another caller from finding the pause already taken, but the grace periods not yet set.
@@ -328,7 +330,8 @@ impl Alerts {
         self.len() == 0
     }
 
-    /// Returns the number of garbage-collected alerts whose firing number is still remembered.
+    /// Returns the number of tombstones. A tombstone remembers how often a garbage-collected alert has fired, and when
+    /// it ended.
     #[must_use]
     pub fn tombstones(&self) -> usize {
         self.read().tombstones.len()

@@ -1,4 +1,5 @@
-//! Tracks when posts reach this node, to derive its [`PostGaps`], and computes grace periods.
+//! Tracks when alerts are posted to this node, to tell whether it may have missed posts ([`PostGaps`]). Also computes
+//! how long to wait for an alert to be posted again after a restart or a pause.
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -11,8 +12,9 @@ use crate::{
     },
 };
 
-/// Returns the end of a grace period for `alert` that begins at `from`. It lasts half of the alert's lifetime, the time
-/// from a post to its end. Prometheus posts four times per lifetime, so an alert without a post by then is over.
+/// Returns until when the node waits for `alert` to be posted again, after a restart or a pause that ended at `from`.
+/// The wait is half of the time from a post to its `endsAt`, within fixed bounds. Prometheus posts four times in that
+/// span, so an alert without a post by then is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     let Some(end) = alert.ends_at else { return from + GRACE_MAX };
 
@@ -26,13 +28,15 @@ pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     from + (lifetime / 2).clamp(GRACE_MIN, GRACE_MAX)
 }
 
-/// Tracks when posts reached this node, and what else decides whether it may have missed some.
+/// The facts from which this node judges whether it has missed posts of alerts, such as its start time and the time of
+/// the last post.
 #[derive(Debug)]
 pub(super) struct PostTracker {
     started_at: Time,
     holds_until: Instant,
     last_post: Option<Time>,
-    /// When a post last arrived for an alert whose previous post had gone only to a peer, as behind a load balancer.
+    /// When this node last saw a sign of a load balancer: it received an alert whose previous post had gone only to a
+    /// peer.
     balanced_at: Option<Instant>,
     pub clock_lead: TimeDelta,
     pub may_be_copy: bool,
@@ -55,7 +59,8 @@ impl PostTracker {
         self.may_be_copy = false;
     }
 
-    /// Records that a post has arrived for an alert whose previous post, at `missed`, went only to a peer.
+    /// Records a sign of a load balancer: an alert has arrived here, but its previous post, at `missed`, went only to a
+    /// peer.
     pub fn note_missed(&mut self, missed: Time, clock: &Clock) {
         if missed > self.started_at {
             self.balanced_at = Some(clock.monotonic());

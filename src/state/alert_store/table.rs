@@ -1,4 +1,5 @@
-//! The map of alerts by fingerprint, with its limits and tombstones. The caller holds the store's lock.
+//! The data behind the alert store's lock: the alerts by fingerprint, the limits on their number and memory, and what
+//! is remembered of removed alerts.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -24,7 +25,8 @@ use crate::{
     },
 };
 
-/// How long resolved alerts are garbage-collected early, after a new alert found the memory budget full or nearly full.
+/// After a new alert finds the memory budget full or nearly full, memory counts as short for this long. During that
+/// time resolved alerts are garbage-collected early.
 const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
 
 #[derive(Debug)]
@@ -33,21 +35,21 @@ pub(super) struct Table {
     limiter: Limiter,
     eviction_candidates: EvictionCandidates,
     pub tombstones: Tombstones,
-    /// How long the tombstone of a garbage-collected alert is kept.
+    /// How long the store remembers that a garbage-collected alert existed, and how often it has fired.
     retention: TimeDelta,
     texts: Interner,
     pub budget: Budget,
     routing: Routing,
-    /// Whether the budget knows each alert's destination (set of receivers). Destinations matter only when the budget
-    /// is full, so they are not computed before.
+    /// Whether each alert's set of receivers has been computed for the memory budget. These sets only decide what to
+    /// evict, so they are not computed until the budget is full.
     is_routed: bool,
     /// The alerts that were evicted, and have yet to be removed from the rest of the node.
     pub evicted: Vec<Arc<Entry>>,
     pub dropped: DroppedNames,
     /// When an alert was last refused or evicted for lack of memory.
     pub full_at: Option<Time>,
-    /// When a new alert last found the budget nearly full. This is tracked too, because the peers of a full node only
-    /// get the alerts that fit there, and may never be full themselves.
+    /// When a new alert last found the memory budget nearly full. Waiting until it is completely full is not enough: a
+    /// node that gets its alerts from a full peer may never fill up itself.
     crowded_at: Option<Time>,
 }
 
@@ -228,7 +230,8 @@ impl Table {
         }
     }
 
-    /// Evicts alerts as far as that is needed and fair, to make room for `new`. Returns whether `new` may be added.
+    /// Evicts alerts until `new` fits the memory budget, or until the budget's rules allow no further eviction. Returns
+    /// whether `new` may be added.
     fn make_room(
         &mut self,
         mut new: IncomingAlert,
@@ -281,8 +284,8 @@ impl Table {
         self.full_at = Some(now);
     }
 
-    /// Garbage-collects the resolved alerts in `over`, and returns the fingerprints of those removed. Each comes with
-    /// its `updated_at`, and stays if that has changed since.
+    /// Garbage-collects the resolved alerts in `over`, and returns the fingerprints of those removed. Each alert is
+    /// paired with the `updated_at` that it had when it was selected, and is kept if it has been updated since.
     pub fn collect(&mut self, over: Vec<(Arc<Entry>, Time)>, now: Time) -> Vec<Fingerprint> {
         let mut gone = Vec::with_capacity(over.len());
         let mut freed = HashMap::<NameId, usize>::new();
@@ -316,21 +319,22 @@ impl Table {
     }
 }
 
-/// Whether `alert`, the content of `entry`, was resolved explicitly, or has expired and is not in a grace period.
+/// Whether `alert`, the content of `entry`, is over: a post resolved it, or it has expired and the node is not waiting
+/// for it to be posted again after a restart or a pause.
 fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
     alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now))
 }
 
-/// Whether a peer's `record` confirms an alert that this node knows only from disk. `current` is this node's copy, and
-/// `merged` the merge of both.
+/// Whether a peer's copy `record` confirms an alert that this node has only loaded from disk. `current` is this node's
+/// copy, and `merged` is the result of merging the two.
 fn peer_vouches(entry: &Entry, current: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
     let only_on_disk = entry.source() == Source::Disk && !current.explicit;
     let is_record_older = record.has_expired(now) && !merged.resolved_at(now);
     only_on_disk && !is_record_older
 }
 
-/// Updates the source, the grace period and the `was_restored` flag of `entry`, when a peer's `record` turns `current`
-/// into `merged`.
+/// Updates the bookkeeping in `entry` when a peer's copy `record` is merged: where the alert came from, and whether the
+/// node still waits for it to be posted again. `current` is the alert before the merge, and `merged` after it.
 fn note_peer_record(entry: &Entry, current: &Alert, record: &Alert, merged: &Alert, now: Time) {
     if merged.has_expired(now) {
         entry.note_end();
@@ -362,7 +366,8 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     }
 }
 
-/// Applies a post to a known alert. If only a peer got the previous post, raises `missed` to that post's time.
+/// Applies `posted` to an alert that is already stored, and returns the kind of change. If the alert's previous post
+/// went only to a peer, `missed` is raised to the time of that post.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
     let mut alert = entry.lock();
     let source = entry.source();
@@ -399,7 +404,8 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
     if source == Source::Disk { confirmed(change) } else { change }
 }
 
-/// Turns `change` into [`Change::Confirmed`] for an alert that was only known from disk, unless it resolved or refired.
+/// Returns the change to report when a post or a peer confirms an alert that was loaded from disk. That is
+/// [`Change::Confirmed`], unless `change` says that the alert was resolved or fired again.
 fn confirmed(change: Change) -> Change {
     match change {
         Change::Refreshed | Change::Extended | Change::Changed | Change::Reworded => {

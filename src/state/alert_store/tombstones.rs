@@ -1,8 +1,9 @@
-//! Tombstones: the last firing number and the end of each garbage-collected alert.
+//! Tombstones, which remember of each garbage-collected alert when it ended and how often it has fired (its firing
+//! number).
 //!
 //! Peers and the notification log remember firing numbers for longer than this node keeps the alert. If numbering
-//! restarted at 1, a peer's record of the old end would win over the new firing. The end is kept because a peer that
-//! was offline may still send the alert as firing.
+//! restarted at 1, a peer's copy of the old, resolved alert would win over the new firing. The end is kept because a
+//! peer that was offline may still send the alert as firing.
 
 use std::collections::VecDeque;
 
@@ -14,19 +15,19 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// The maximum number of tombstones, about 12 MB. Beyond it the oldest is dropped, whose alert the peers have
-/// garbage-collected as well by then.
+/// The maximum number of tombstones, the small records of garbage-collected alerts. This many take about 12 MB. Beyond
+/// it the oldest is dropped, because the peers have garbage-collected that alert too by then.
 const TOMBSTONES_MAX: usize = 200_000;
-/// The number of bytes of the memory budget for which one tombstone is allowed. This limits tombstones to a sixteenth
-/// of the budget.
+/// One tombstone (the record of a garbage-collected alert) is allowed per this many bytes of `--alerts.max-memory`.
+/// That limits tombstones to a sixteenth of that memory.
 const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
 
 #[derive(Debug)]
 pub(super) struct Tombstones {
     count_max: usize,
     by_alert: FingerprintMap<Tombstone>,
-    /// The expiry time and the alert of each tombstone, oldest first. An alert that was garbage-collected twice appears
-    /// twice.
+    /// The queue in which tombstones expire, oldest first: each one's expiry time and its alert's fingerprint. An alert
+    /// that was garbage-collected twice appears twice.
     order: VecDeque<(Seconds, Fingerprint)>,
 }
 
@@ -48,7 +49,7 @@ fn narrow(number: u64) -> u32 {
 struct Tombstone {
     firing_number: u32,
     until: Seconds,
-    /// When the alert was resolved explicitly. `None` if it expired.
+    /// When a post resolved the garbage-collected alert. `None` if the alert expired instead.
     ended: Option<Time>,
 }
 
@@ -74,8 +75,9 @@ impl Tombstones {
         }
     }
 
-    /// Removes the tombstone of an alert that is new to the store, and returns the alert's firing number. That is the
-    /// next number if it `fires`, the old number if the post only repeats its resolution, and 1 without a tombstone.
+    /// Returns the firing number (the count of firings) for an alert that is being added to the store, and removes its
+    /// tombstone. Without a tombstone the number is 1. Otherwise it is the remembered number, plus one if the alert
+    /// `fires`.
     pub(super) fn firing_number_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
         match self.by_alert.remove(&fingerprint) {
             Some(tombstone) if fires => u64::from(tombstone.firing_number) + 1,
@@ -84,8 +86,8 @@ impl Tombstones {
         }
     }
 
-    /// If a peer's copy `alert` is a firing that this node has seen resolved and has garbage-collected, returns the end
-    /// of that firing.
+    /// Checks whether a peer's firing `alert` is outdated, because this node has already seen it resolved and has
+    /// garbage-collected it. Returns the time of that resolution, or `None` if the copy is not outdated.
     pub(super) fn end_of(&self, alert: &Alert) -> Option<Time> {
         if alert.explicit {
             return None;

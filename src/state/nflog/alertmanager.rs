@@ -1,4 +1,5 @@
-//! Converts between Carillon's log entries and Alertmanager's, which list only the last notification. Pure.
+//! Converts notification log entries between Carillon's form and Alertmanager's. Carillon's has a history for each
+//! alert, whereas Alertmanager's only lists the alerts of the last notification. Pure.
 
 use std::collections::HashSet;
 
@@ -9,7 +10,8 @@ use super::{
 };
 use crate::{base::clock::Time, integrations::ReceiverData};
 
-/// The firing number assumed for alerts in Alertmanager's entries, since Alertmanager does not number firings.
+/// The firing number that is assumed for the alerts in a log entry written by Alertmanager. Carillon counts how often
+/// each alert has fired, and Alertmanager does not.
 pub const LOWEST_FIRING_NUMBER: u64 = 1;
 
 /// A log entry as Alertmanager writes it, which lists only the alerts of the last notification.
@@ -23,10 +25,11 @@ pub struct ListedBatch {
 }
 
 impl LogEntry {
-    /// Converts an entry of Alertmanager, which lists only the last notification and has no firing numbers.
+    /// Converts `batch`, a log entry written by Alertmanager, to Carillon's form. `before` is this node's entry for the
+    /// same group and integration, if it has one.
     ///
-    /// The numbers are inferred from `before`, this node's entry for the same key. A notification has all firing alerts
-    /// of its group, so an alert of `before` that is missing from a newer `batch` has ended.
+    /// Alertmanager does not count an alert's firings, so the counts are inferred from `before`. A notification has all
+    /// firing alerts of its group, so an alert of `before` that is missing from a newer `batch` has ended.
     #[must_use]
     pub fn from_alertmanager(batch: &ListedBatch, before: Option<&LogEntry>) -> LogEntry {
         let at = clamp(batch.timestamp);
@@ -57,8 +60,8 @@ impl LogEntry {
         LogEntry::new(0, at, batch.expires_at, (batch.receiver_data.clone(), at), history)
     }
 
-    /// Returns the two lists that Alertmanager reads: the hashes of the alerts that may be firing, and of the resolved
-    /// ones.
+    /// Returns the two lists of alert hashes that a log entry has in Alertmanager's form: the alerts that may be
+    /// firing, and the resolved ones.
     ///
     /// The first list is empty after a notification without firing alerts, even if a muted alert was last notified as
     /// firing. Alertmanager would otherwise repeat that notification.
@@ -90,8 +93,9 @@ impl LogEntry {
     }
 }
 
-/// Infers the firing number of an alert that Alertmanager notified as firing at `at`. If `prior` has an earlier
-/// "resolved", this is a new firing and gets the next number, as it will in the alert store when it is posted again.
+/// Infers the firing number (the count of firings) of an alert that Alertmanager notified as firing at `at`. If the
+/// alert's history `prior` ends with an earlier "resolved", the alert has fired again and gets the next number. The
+/// alert store will count the same way when the alert is posted.
 fn number_of_listed_firing(prior: &History, at: Time) -> u64 {
     let highest = prior.highest_firing_number().max(LOWEST_FIRING_NUMBER);
     match prior.last_status() {
@@ -100,8 +104,8 @@ fn number_of_listed_firing(prior: &History, at: Time) -> u64 {
     }
 }
 
-/// Returns the history of an alert that Alertmanager notified as resolved at `at` or before. `prior` supplies the
-/// firing number.
+/// Builds the notification history of an alert that Alertmanager notified as resolved at `at` or before. The count of
+/// the alert's firings is taken from `prior`, its previous history.
 fn ended(prior: Option<&History>, at: Time) -> History {
     let firing_number =
         prior.map_or(LOWEST_FIRING_NUMBER, |prior| prior.highest_firing_number().max(LOWEST_FIRING_NUMBER));

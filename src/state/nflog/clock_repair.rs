@@ -16,8 +16,8 @@ impl LogEntry {
         self.notified_at.max(self.due_at) - now > CLOCK_WRONG
     }
 
-    /// Returns a copy in which each alert has the same last status, but was notified before `now`. New notifications
-    /// then count as later.
+    /// Returns a copy of a future-dated log entry with its notification times moved back to before `now`, so that new
+    /// notifications count as later. Each alert keeps its last notified status.
     #[must_use]
     pub fn dated_back(&self, now: Time) -> LogEntry {
         let past = now - CLOCK_ERROR;
@@ -28,7 +28,7 @@ impl LogEntry {
     }
 }
 
-/// Returns a history that has only the last status of `history`, with all times capped at `past`.
+/// Returns a copy of an alert's `history` that keeps only the last notification, with all times capped at `past`.
 fn no_later_than(history: &History, past: Time) -> History {
     let cap = |at: Time| at.min(past);
     let mut capped = History {

@@ -1,4 +1,4 @@
-//! Log entries as pure values: no clock, no disk, no lock.
+//! The entries of the notification log, and how two copies of one merge. Pure: no clock, no disk, no lock.
 //!
 //! A [`LogEntry`] belongs to one group, receiver and integration. For each alert it keeps the newest "firing" and the
 //! newest "resolved" notification: which node sent it, when, and whether that node knew of the other one. Merging is
@@ -27,15 +27,15 @@ pub struct LogEntry {
     pub log_count: u64,
     /// When the receiver answered the newest notification.
     pub notified_at: Time,
-    /// The flush time of the newest notification. Later flushes and `repeat_interval` count from it on all nodes, so a
-    /// slow receiver does not shift them.
+    /// The time of the group's flush that led to the newest notification. All nodes count later flushes and
+    /// `repeat_interval` from this time, so a slow receiver does not shift them.
     pub due_at: Time,
-    /// Until when the entry is replicated. After that it is kept only while it has a firing alert whose group may still
-    /// renew it.
+    /// When the log entry expires, and is no longer sent to peers. An expired entry is still kept while it lists an
+    /// alert as firing and that alert's group may yet extend it.
     pub expires_at: Time,
     /// The data that the integration keeps about the group, such as the id of a chat thread.
     pub receiver_data: ReceiverData,
-    /// `notified_at` of the notification that set `receiver_data`.
+    /// When the notification that set `receiver_data` was answered. In a merge, the newer data wins.
     pub receiver_data_at: Time,
     pub(super) history: Histories,
 }
@@ -75,15 +75,16 @@ impl LogEntry {
         self.history(hash).map_or(LastStatus::None, History::last_status)
     }
 
-    /// Whether the receiver may believe that this alert fires.
+    /// Whether the receiver may believe that the alert with `hash` is firing, judging by the notifications that it was
+    /// sent.
     #[must_use]
     pub fn has_as_firing(&self, hash: AlertHash) -> bool {
         self.history(hash).is_some_and(History::may_be_firing)
     }
 
-    /// Returns what to record in the entry for `end`, which was observed but not notified yet. `None` if the alert was
-    /// not last notified as firing, if an end of that firing is already recorded, or if `end` belongs to an earlier
-    /// firing.
+    /// Returns the value to store in the log entry for `end`, an alert's end that has not been notified yet. Returns
+    /// `None` if there is nothing to store: the alert was not last notified as firing, its end is already recorded, or
+    /// `end` belongs to an earlier firing.
     #[must_use]
     pub fn note_of(&self, end: End) -> Option<(AlertHash, LatestEnd)> {
         let history = self.history(end.alert)?;
@@ -123,8 +124,8 @@ impl LogEntry {
         self.history.iter().any(|(_, history)| history.may_be_firing())
     }
 
-    /// Whether the notification that was requested last, or the one that was answered last, had no firing alert. A
-    /// paging service may then have closed the group's incident, whatever it last got for each single alert.
+    /// Whether the last notification had no firing alert, going by either request time or answer time. A paging service
+    /// may then have closed the group's incident, even if some alert was never notified as resolved.
     #[must_use]
     pub fn may_be_closed(&self) -> bool {
         self.history.may_be_closed()
@@ -145,7 +146,8 @@ impl LogEntry {
         self.history.join(&other.history);
     }
 
-    /// Whether the receiver data of `other` wins a merge. The newer data wins, and [`data_rank`] breaks a tie.
+    /// Whether a merge should take the integration's data (such as a chat thread's id) from `other`. The newer data
+    /// wins, and [`data_rank`] breaks a tie.
     fn has_older_data_than(&self, other: &LogEntry) -> bool {
         let by_content = || {
             self.receiver_data != other.receiver_data
@@ -156,8 +158,8 @@ impl LogEntry {
             || (self.receiver_data_at == other.receiver_data_at && by_content())
     }
 
-    /// Returns the entry that results from logging `delivered` in `current`, which is `None` for a key's first
-    /// notification.
+    /// Returns the log entry `current` updated with the notification `delivered`. `current` is `None` for a group's
+    /// first notification to this integration.
     #[must_use]
     pub fn after(
         current: Option<&LogEntry>,
@@ -191,8 +193,8 @@ impl LogEntry {
         entry
     }
 
-    /// Returns `current` with the alerts' ends in `notes` recorded, and renewed for `retention`. That does not count as
-    /// a notification, and does not move flush times.
+    /// Returns a copy of the log entry `current` that records the alerts' ends given in `notes`, and is kept for at
+    /// least `retention` from `now`. This does not count as a notification, and does not move the group's flush times.
     #[must_use]
     pub fn noted(
         current: Option<&LogEntry>,
@@ -220,13 +222,14 @@ impl LogEntry {
         entry
     }
 
-    /// A copy that shares no allocation with this one.
+    /// Returns a deep copy of the log entry, which shares no allocation with the original.
     pub(super) fn unshared(&self) -> LogEntry {
         let history = self.history.iter().map(|(alert, history)| (alert, history.clone())).collect();
         LogEntry { history, receiver_data: self.receiver_data.clone(), ..*self }
     }
 
-    /// Splits the entry into parts with at most `count` histories each. Merging the parts yields this entry again.
+    /// Splits the log entry into smaller entries with at most `count` alerts each. Merging them yields this entry
+    /// again.
     pub(super) fn parts(&self, count: usize) -> impl Iterator<Item = LogEntry> {
         self.history.chunks(count).map(|history| LogEntry {
             history,
@@ -241,7 +244,7 @@ impl LogEntry {
         self.hash_with(self.histories())
     }
 
-    /// Returns a hash of the entry's count and times, and of `histories`.
+    /// Hashes the log entry's notification count and timestamps, together with the given alerts' `histories`.
     pub(super) fn hash_with<'a>(&self, histories: impl Iterator<Item = (AlertHash, &'a History)>) -> u64 {
         let mut hash = Xxh64::new(0);
         let mut add = |numbers: &[u64]| {
@@ -289,15 +292,15 @@ impl LogEntry {
     }
 }
 
-/// Returns a sort key that breaks ties between receiver data of the same age. The order is arbitrary, but the same on
-/// every node.
+/// Returns a sort key for an integration's data. A merge of log entries uses it to choose between data of the same age.
+/// The order is arbitrary, but the same on every node.
 fn data_rank(receiver_data: &ReceiverData) -> Vec<u8> {
     let mut rank = format!("{receiver_data:?}").into_bytes();
     rank.push(0);
     rank
 }
 
-/// The end of one firing of an alert, by explicit resolution or by expiry.
+/// Says that an alert has stopped firing: which alert, when, and whether a post resolved it or it expired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct End {
     pub alert: AlertHash,
@@ -309,7 +312,8 @@ pub struct End {
 /// A delivered notification, to be logged.
 #[derive(Clone, Debug)]
 pub struct Delivered {
-    /// The log entry as it was when the request began. `None` if there was none.
+    /// The group's notification log entry as it was when the request to the receiver began. `None` if there was no
+    /// entry yet.
     pub prior_entry: Option<Arc<LogEntry>>,
     /// The time of the flush that the notification belongs to.
     pub due: Time,
@@ -317,11 +321,13 @@ pub struct Delivered {
     pub requested_at: Time,
     /// When the receiver answered, by this node's clock as corrected against its peers.
     pub answered_at: Time,
-    /// The firing alerts of the notification, each with its firing number.
+    /// The firing alerts of the notification. Each is given by its hash and its firing number, which counts how often
+    /// the alert has fired.
     pub firing: Vec<(AlertHash, u64)>,
     /// The resolved alerts. With `send_resolved: false` they are logged, although the message did not have them.
     pub resolved: Vec<End>,
-    /// The integration's new data about the group. `None` keeps the old data.
+    /// What the integration wants to remember about the group, such as the id of a chat thread. `None` keeps the data
+    /// that is already in the log.
     pub receiver_data: Option<ReceiverData>,
     pub repeat_interval: Duration,
 }

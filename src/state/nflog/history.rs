@@ -9,26 +9,27 @@ use crate::{
     base::{clock::Time, durations::NETWORK_DELAY},
 };
 
-/// The latest notification of an alert as firing.
+/// When and by which node an alert was last notified as firing.
 ///
-/// `answered_at` and `requested_at` are merged separately, and may come from different requests. A node that is paused
-/// during its request sees the answer after other nodes have sent newer requests.
+/// `answered_at` and `requested_at` may come from different requests, because a merge takes the latest of each. They
+/// differ if a node is paused during its request, and sees the answer only after other nodes have sent newer requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fired {
-    /// When the receiver's latest answer arrived.
+    /// When the receiver last answered a notification that had this alert as firing.
     pub answered_at: Time,
     /// The node that got the answer at `answered_at`.
     pub node_hash: NodeHash,
-    /// When the last request began.
+    /// When the last request began that notified this alert as firing.
     pub requested_at: Time,
-    /// The alert's firing number in the request at `requested_at`.
+    /// How often the alert had fired, counting from 1, when the notification at `requested_at` was sent.
     pub firing_number: u64,
-    /// The `answered_at` of the newest "resolved" notification that the sending node knew of when its request began.
-    /// `None` if it knew of none.
+    /// The time (`answered_at`) of the alert's last "resolved" notification, as far as the sender of this "firing"
+    /// notification knew. `None` if it knew of none. It shows which of the two came first, without comparing clocks.
     pub saw: Option<Time>,
 }
 
-/// The latest notification of an alert as resolved. Merged like [`Fired`].
+/// When and by which node an alert was last notified as resolved. Two copies merge in the same way as those of
+/// [`Fired`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Resolved {
     pub answered_at: Time,
@@ -39,8 +40,8 @@ pub struct Resolved {
     pub explicit: bool,
     /// The alert's end, as the notification gave it.
     pub ends_at: Time,
-    /// The `answered_at` of the newest "firing" notification that the sending node knew of when its request began.
-    /// `None` if it knew of none.
+    /// The time (`answered_at`) of the alert's last "firing" notification, as far as the sender of this "resolved"
+    /// notification knew. `None` if it knew of none. It shows which of the two came first, without comparing clocks.
     pub saw: Option<Time>,
 }
 
@@ -69,8 +70,8 @@ pub struct History {
     pub fired: Option<Fired>,
     pub resolved: Option<Resolved>,
     pub latest_end: Option<LatestEnd>,
-    /// When a node of an earlier release last failed to deliver the firing. This release never sets it, but passes it
-    /// on so that all copies are equal.
+    /// When a node running an older release of Carillon last failed to notify this alert as firing. This release never
+    /// sets the field, but preserves it so that all nodes' copies stay equal.
     pub missed: Option<Time>,
 }
 
@@ -81,7 +82,8 @@ pub enum LastStatus<'a> {
     None,
     Fired(&'a Fired),
     Resolved(&'a Resolved),
-    /// Two nodes sent "firing" and "resolved" concurrently. The current status has to be sent again.
+    /// Two nodes sent "firing" and "resolved" at about the same time, so it is unknown which the receiver got last. The
+    /// alert's current status has to be sent again.
     Unsure,
 }
 
@@ -113,13 +115,15 @@ impl History {
         matches!(self.last_status(), LastStatus::Fired(_) | LastStatus::Unsure)
     }
 
-    /// Returns the last notification if it said "firing" and no end was recorded since, and `None` otherwise.
+    /// Returns the alert's last notification if it said "firing" and the alert is not known to have ended since. `None`
+    /// otherwise.
     pub(super) fn open_firing(&self) -> Option<&Fired> {
         let LastStatus::Fired(fired) = self.last_status() else { return None };
         self.latest_end.is_none_or(|end| end.ends_at <= fired.requested_at).then_some(fired)
     }
 
-    /// Returns the highest firing number in this history. A copy of the alert with a lower number is stale.
+    /// Returns the highest firing number (the count of the alert's firings) that this history mentions. A copy of the
+    /// alert with a lower number is outdated.
     #[must_use]
     pub fn highest_firing_number(&self) -> u64 {
         let fired = self.fired.map_or(0, |f| f.firing_number);
@@ -134,18 +138,20 @@ impl History {
         self.fired.map(|f| f.answered_at).max(self.resolved.as_ref().map(|r| r.answered_at))
     }
 
-    /// Returns when the alert was last notified, or when an earlier release last failed to notify it, whichever is
-    /// later.
+    /// Returns the time of the last attempt to notify the alert. Failed attempts count too, but only older releases of
+    /// Carillon logged them.
     pub(super) fn last_noted(&self) -> Option<Time> {
         self.last_notified().max(self.missed)
     }
 
-    /// Returns the latest of the alert's last notification, its last failed notification and its recorded end.
+    /// Returns the time of the latest event in the alert's history: a notification, a failed notification, or the
+    /// alert's end.
     pub(super) fn last_changed(&self) -> Option<Time> {
         self.last_noted().max(self.latest_end.map(|end| end.ends_at))
     }
 
-    /// When the last request with this alert began.
+    /// Returns when the last request to the receiver began that included this alert. `None` if the alert was never
+    /// notified.
     #[must_use]
     pub fn last_begun(&self) -> Option<Time> {
         self.fired.map(|f| f.requested_at).max(self.resolved.as_ref().map(|r| r.requested_at))

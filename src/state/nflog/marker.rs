@@ -19,19 +19,20 @@ use crate::base::{
     storage::{Table, Value, snapshot::Salvaged},
 };
 
-/// The `log_count` that says that a marker is the first record of its file. Release 0.4.0 writes the marker last, with
-/// the count 1.
+/// The `log_count` of the marker, an expired dummy entry that shows that Carillon wrote the snapshot file. This value
+/// says that the marker is the file's first record. Release 0.4.0 wrote the marker last, with the count 1.
 const FIRST_IN_FILE: u64 = 2;
 
-/// The group key of the marker entry. No real group has it, since group keys begin with a brace.
+/// The group key of the marker, a dummy log entry that shows that Carillon wrote the snapshot file. No real group has
+/// this key, since group keys begin with a brace.
 const GROUP_KEY: &str = "carillon";
 
 pub(super) fn is_marker(key: &LogKey) -> bool {
     &*key.group_key == GROUP_KEY
 }
 
-/// Whether `key` is the marker's key, possibly damaged. A snapshot file has no checksums, and one wrong byte must not
-/// look as if Alertmanager had removed the marker.
+/// Whether `key` is the possibly damaged key of the marker, the dummy entry that shows that Carillon wrote the snapshot
+/// file. The file has no checksums, and one wrong byte must not look as if Alertmanager had removed the marker.
 pub(super) fn resembles_marker(key: &LogKey) -> bool {
     is_marker(key) || (&*key.receiver, &*key.integration) == ("marker", "none")
 }
@@ -47,15 +48,17 @@ pub(super) fn record(at: Time) -> (LogKey, LogEntry) {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Marker {
-    /// When Carillon last wrote the snapshot file of silences. `None` if there is no marker.
+    /// When Carillon last wrote the snapshot file of silences. `None` if no such time is recorded.
     pub at: Option<Time>,
-    /// Whether the node found at its start that another program had removed the marker from the snapshot file.
+    /// Whether the snapshot file lacked Carillon's dummy entry (the marker) at startup, because another program has
+    /// rewritten the file.
     is_missing: bool,
 }
 
 impl Nflog {
-    /// Sets `is_missing` if Alertmanager wrote the snapshot file. `bytes` is the file's content, and `file` has those
-    /// of its records that the database lacks.
+    /// Checks whether Alertmanager has rewritten the snapshot file, which removes Carillon's dummy entry (the marker),
+    /// and if so sets `is_missing`. `bytes` is the file's content, and `file` holds the file's records that are not in
+    /// the database.
     pub(super) fn look_for_marker(&self, bytes: &[u8], file: &Salvaged<(LogKey, Read)>) -> Result<(), LoadError> {
         let Some(marked_at) = self.marker.lock().at else { return Ok(()) };
         // A damaged file may have lost its marker, which says nothing about who wrote it.
@@ -98,9 +101,9 @@ impl Nflog {
         Ok(was_first)
     }
 
-    /// Whether both snapshot files were created after the last write to the database. Alertmanager replaces the files,
-    /// whereas truncation keeps their creation times. Returns `false` in a copy of the directory, where all files are
-    /// new.
+    /// Whether the snapshot files of silences and of the log were both created after the last write to the database.
+    /// That suggests that Alertmanager replaced them, since a file that is merely truncated keeps its creation time.
+    /// Always `false` in a copied data directory, where all files are new.
     fn are_snapshots_new_files(&self, marked_at: Time) -> bool {
         let Some(store) = self.store.times_at_start() else { return false };
 
@@ -109,8 +112,8 @@ impl Nflog {
         !is_copy && is_new(SNAPSHOT) && is_new("silences")
     }
 
-    /// Records that the snapshot file of silences was complete at `at`. The next snapshot of the log gets a marker with
-    /// that time.
+    /// Records that Carillon wrote the snapshot file of silences at `at`. The log's next snapshot stores that time in a
+    /// dummy entry, whose absence later reveals that Alertmanager has rewritten the files.
     pub fn mark_snapshots(&self, at: Time) {
         *self.marker.lock() = Marker { at: Some(at), is_missing: false };
     }
@@ -123,8 +126,8 @@ impl Nflog {
         if marker.is_missing { marker.at } else { None }
     }
 
-    /// Deletes the marker after the node has adopted the snapshot files of another program, so that the next start does
-    /// not adopt them again.
+    /// Deletes the database's note of when Carillon last wrote the snapshot files. Call it after adopting the snapshot
+    /// files of another program, so that the next start does not adopt them again.
     pub fn forget_marker(&self) {
         if let Some(at) = std::mem::take(&mut *self.marker.lock()).at {
             self.store.write_unwatched(Table::Log, vec![(wire::store_key(&record(at).0), Value::Deleted)]);

@@ -44,8 +44,8 @@ pub use past::PAST_KEPT;
 
 pub use crate::integrations::{ReceiverData, ReceiverValue};
 
-/// Decodes a peer's log entry, and returns its key, the time of its last notification, and the hashes of its firing
-/// alerts. `None` if `record` is invalid.
+/// Decodes `record`, a notification log entry from a peer. Returns the entry's key, the time of its last notification,
+/// and the hashes of its firing alerts. `None` if `record` is invalid.
 #[must_use]
 pub fn last_notification(record: &[u8]) -> Option<(LogKey, Time, Vec<u64>)> {
     let message = MeshEntry::decode(record).ok()?;
@@ -68,11 +68,11 @@ const ENTRY_BYTES: usize = 600;
 /// The estimated number of bytes that each alert of an entry takes in memory.
 const HISTORY_BYTES: usize = 64;
 
-/// Settings of the log.
+/// What the notification log needs to know of its node: how long to keep entries, and the node's identity.
 #[derive(Clone, Copy, Debug)]
 pub struct NflogConfig {
-    /// The longest time for which an entry is kept without renewal, and how long resolutions are kept
-    /// (`--data.retention`).
+    /// The longest time for which a log entry is kept after its last update (`--data.retention`). "Resolved"
+    /// notifications are remembered for this long too.
     pub retention: Duration,
     /// The hash of this node's name, which is logged with each notification that it sends.
     pub node_hash: NodeHash,
@@ -92,12 +92,13 @@ pub enum LoadError {
 pub struct Logged {
     /// Whether some receiver may believe that the alert fires.
     pub is_open: bool,
-    /// The newest "resolved" notification, among the integrations whose last notification of the alert said "resolved".
-    /// `None` if there is no such integration.
+    /// The alert's newest "resolved" notification to any integration. `None` if there is none. An integration is left
+    /// out if it may have been told since that the alert fires.
     pub end: Option<Box<Resolved>>,
 }
 
-/// The notification log. It is shared by reference. Apart from loading and maintenance, no method waits for the disk.
+/// The notification log, which records what each integration was sent for each group. Only loading and maintenance
+/// block on the disk.
 pub struct Nflog {
     entries: Shards,
     marker: Mutex<marker::Marker>,
@@ -201,8 +202,8 @@ impl Nflog {
         Ok(())
     }
 
-    /// Updates the hash of `entry` in the digest that is compared with peers. Call it under the shard's lock, so that
-    /// updates keep their order.
+    /// Updates the hash of `entry` in the digest, the summary that nodes compare to find differences. Call it while the
+    /// entry's shard is locked, so that updates keep their order.
     fn update_digest(&self, key: &LogKey, entry: &LogEntry) {
         self.outbox.update_digest(Kind::Log, || (wire::store_key(key), entry.core_hash()), entry.compared_until());
     }
@@ -245,8 +246,8 @@ impl Nflog {
         self.put(&mut entries, key, entry)
     }
 
-    /// Records `ends` in the entry of `key`, for the alerts that were last notified as firing. If such an alert fires
-    /// again, it then counts as a new firing.
+    /// Records in the log entry of `key` that the alerts in `ends` have ended, without logging a notification. Only
+    /// alerts that were last notified as firing are recorded. If one of them fires again, that counts as a new firing.
     pub fn note_ends(&self, key: &LogKey, ends: &[End]) {
         let Some(entry) = self.peek(key) else { return };
         let notes: Vec<_> = ends.iter().filter_map(|end| entry.note_of(*end)).collect();
@@ -270,8 +271,8 @@ impl Nflog {
         }
     }
 
-    /// Drops the histories of alerts that have left the group from the entry of `key`, except the newest. Returns the
-    /// entry, or `None` if there is none.
+    /// Trims the log entry of `key`: of the alerts that have left the group, only the most recent keep their history.
+    /// `is_member` says whether an alert is still in the group. Returns the entry, or `None` if there is none.
     ///
     /// This is not replicated, since every node does it for itself. It reaches the disk with the entry's next change.
     pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
@@ -374,9 +375,9 @@ impl Nflog {
         entry.parts(PART_ALERTS_MAX).map(|part| Nflog::encode(key, &part)).collect()
     }
 
-    /// Returns the encoded entry `record` without the histories of alerts that were notified as resolved long before
-    /// its last notification. The fields that Alertmanager reads stay complete. `None` if there are no such histories,
-    /// or if `record` is invalid.
+    /// Shrinks the encoded log entry `record` by dropping the histories of alerts that were notified as resolved long
+    /// ago. The fields that Alertmanager reads stay complete. `None` if there is nothing to drop, or if `record` is
+    /// invalid.
     #[must_use]
     pub fn without_old_resolutions(record: &[u8]) -> Option<Vec<u8>> {
         Some(MeshEntry::decode(record).ok()?.without_old_resolutions()?.encode_to_vec())
@@ -396,8 +397,8 @@ impl Nflog {
         entries
     }
 
-    /// Returns the hash by which two nodes compare `entry` in a full state exchange. It covers the part that a peer
-    /// would keep.
+    /// Returns the hash by which two nodes decide, in a full state exchange, whether their copies of `entry` differ.
+    /// Old alert histories that a peer would discard are left out of it.
     #[must_use]
     pub fn exchange_hash(&self, entry: &LogEntry, now: Time) -> u64 {
         entry.exchange_hash(now, self.config.retention)
@@ -421,8 +422,8 @@ impl Nflog {
         self.len() == 0
     }
 
-    /// Summarises all entries by alert: whether a receiver may believe that it fires, and its newest notified
-    /// resolution.
+    /// Summarises the whole log for each alert: whether some receiver may believe that the alert fires, and the alert's
+    /// newest "resolved" notification.
     #[must_use]
     pub fn by_alert(&self) -> HashMap<AlertHash, Logged> {
         let mut alerts: HashMap<AlertHash, Logged> = HashMap::new();
@@ -558,7 +559,7 @@ fn change(key: &LogKey, entry: &LogEntry) -> (Box<[u8]>, Value) {
     (wire::store_key(key), Value::Bytes(wire::message(key, entry).encode_to_vec().into()))
 }
 
-/// Interns receiver and integration names, which repeat in thousands of keys.
+/// Interns the names of receivers and integrations, which repeat in thousands of log keys.
 #[derive(Default)]
 struct SharedNames(HashMap<Arc<str>, Arc<str>>);
 

@@ -1,17 +1,19 @@
-//! The histories of a group's alerts. Alerts are mostly notified together, so equal histories share one allocation.
+//! The list of per-alert notification histories inside a log entry. Alerts are mostly notified together, so equal
+//! histories share one allocation.
 
 use std::sync::Arc;
 
 use super::{history::History, key::AlertHash};
 
-/// The number of recently allocated histories that are searched for an equal one to share.
+/// How many recently allocated notification histories are remembered, so that an equal one can share the allocation.
 const RECENT: usize = 4;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Histories {
     /// The history of each alert, sorted by the alert's hash, without duplicates.
     list: Vec<(AlertHash, Arc<History>)>,
-    /// The cached result of `may_be_closed(&list)`, which is needed once for each alert of a group.
+    /// Whether the last notification had no firing alert, so that the receiver may have closed the incident. It is
+    /// cached, because it is asked for each alert of a group and takes a scan of `list`.
     may_be_closed: bool,
 }
 
@@ -50,7 +52,7 @@ impl Histories {
         self.list.len() < before
     }
 
-    /// Merges another list into this one.
+    /// Merges the alerts' notification histories in `other` into this list. Two histories of the same alert become one.
     pub fn join(&mut self, other: &Histories) {
         let mut joiner = Joiner::default();
         let same_alerts =
@@ -70,8 +72,9 @@ impl Histories {
     }
 }
 
-/// Whether the notification that was requested or answered last had no firing alert. All alerts of a notification have
-/// the same times, so a "resolved" that is later than every "firing" was sent without one.
+/// Whether the last notification, by request time or by answer time, had no firing alert. `list` has the history of
+/// each alert. All alerts of one notification get the same times, so it is enough to check for a "resolved" that is
+/// later than every "firing".
 fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
     let firings = || list.iter().filter_map(|(_, history)| history.fired.as_ref());
     let ends = || list.iter().filter_map(|(_, history)| history.resolved.as_ref());
@@ -90,11 +93,12 @@ impl FromIterator<(AlertHash, History)> for Histories {
     }
 }
 
-/// Merges histories, sharing equal results.
+/// Merges the notification histories of alerts, and lets equal results share one allocation to save memory.
 #[derive(Default)]
 struct Joiner {
     recent: Vec<Arc<History>>,
-    /// The two inputs and the result of the last merge.
+    /// The two histories that were merged last, and their result. It is reused if the next alert has the same two
+    /// inputs.
     last: Option<[Arc<History>; 3]>,
 }
 

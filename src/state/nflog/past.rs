@@ -1,7 +1,8 @@
-//! Drops old histories from a log entry, so that its size stays in proportion to its group's current size. Pure.
+//! Drops the histories of alerts that have left a group from its log entry, so that the entry does not grow without
+//! bound. Pure.
 //!
-//! A *past* alert is one that has left its group. Its history only keeps a node that was offline from notifying its end
-//! again. So a node that was offline for longer than the history is kept may repeat a "resolved".
+//! Such a history has only one use: it keeps a node that was offline from notifying the alert's end again. So a node
+//! that was offline for longer than the history is kept may repeat a "resolved" notification.
 
 use std::{cmp::Reverse, collections::HashSet};
 
@@ -11,15 +12,16 @@ use crate::base::{
     durations::{CLOCK_ERROR, RECENT_END},
 };
 
-/// The number of alerts that have left the group whose histories an entry keeps, for up to `--data.retention`. The
-/// newest are kept.
+/// A log entry keeps the histories of this many alerts that have left its group, for up to `--data.retention`. The most
+/// recent ones are kept.
 pub const PAST_KEPT: usize = 32;
-/// The maximum number of histories that an entry keeps of alerts that left the group within the last `RECENT_END`.
+/// A log entry keeps the histories of at most this many alerts that left its group recently, that is, within
+/// `RECENT_END`.
 const RECENT_KEPT: usize = 512;
 
 impl LogEntry {
-    /// Returns a copy without the surplus histories of alerts that have left the group, or `None` if there is no
-    /// surplus.
+    /// Returns a copy of the log entry in which, of the alerts that have left the group, only the most recent keep
+    /// their history. `None` if there is nothing to drop.
     ///
     /// `is_current` says whether an alert is in the group. An alert that was firing in the last notification is kept in
     /// any case, because after a restart it may just not have been posted yet.
@@ -29,8 +31,9 @@ impl LogEntry {
         (!past.is_empty()).then(|| self.without(&past))
     }
 
-    /// Drops the surplus histories that came from a peer, after its entry `theirs` was merged with `mine` into `self`.
-    /// Otherwise two nodes would keep sending each other histories that they have dropped.
+    /// Drops the old alert histories that a peer's entry `theirs` has added. `self` is the result of merging `theirs`
+    /// with this node's entry `mine`. Without this, two nodes would keep sending each other histories that they have
+    /// already dropped.
     pub fn drop_surplus_from_peer(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));
@@ -40,7 +43,8 @@ impl LogEntry {
         }
     }
 
-    /// Returns the time of the entry's latest notification, including failed ones that an earlier release logged.
+    /// Returns the time of the log entry's latest attempt to notify. Failed attempts count too, but only older releases
+    /// of Carillon logged them.
     pub(super) fn last_noted(&self) -> Time {
         self.histories().filter_map(|(_, history)| history.last_noted()).fold(self.notified_at, Time::max)
     }
@@ -51,7 +55,8 @@ impl LogEntry {
         self.due_at.min(self.notified_at) - noted <= CLOCK_ERROR
     }
 
-    /// Returns the alerts whose histories can be dropped: those that `stays` rejects, except the newest.
+    /// Returns the alerts whose histories can be dropped from the log entry. Alerts for which `stays` returns `true`
+    /// are kept, and so are the most recent of the others.
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(history.last_changed()), alert)).collect();

@@ -11,9 +11,9 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// The time of the last notification in the newest evicted entries. Entries up to that time are not accepted back from
-/// peers. Entries with a firing alert have their own time, so that a node which has evicted only resolved entries still
-/// accepts an old firing one.
+/// How far eviction from the notification log has got: the last notification time of the newest evicted entry. Entries
+/// that are no newer are not accepted back from peers. The time is tracked separately for entries with and without a
+/// firing alert, so that evicting resolved entries does not shut out an old firing one.
 #[derive(Debug, Default)]
 pub(super) struct EvictedUntil {
     closed: Option<Time>,
@@ -37,8 +37,9 @@ fn has_open_firing(entry: &LogEntry) -> bool {
 }
 
 impl Nflog {
-    /// Evicts entries that have no `alive` alert, until the remaining such entries take at most `bytes_max`. Entries
-    /// without a firing alert are evicted first, and older ones before newer.
+    /// Evicts log entries whose alerts are all gone, until such entries take at most `bytes_max`. `alive` says whether
+    /// an alert is still in the alert store. Entries that list no alert as firing are evicted first, and older ones
+    /// before newer.
     pub fn evict(&self, bytes_max: usize, alive: &dyn Fn(AlertHash) -> bool) {
         let mut past = self.all();
         past.retain(|(_, entry)| !entry.histories().any(|(alert, _)| alive(alert)));
@@ -72,8 +73,8 @@ impl Nflog {
         self.entries.shrink();
     }
 
-    /// Removes the expired entries that no group would renew, such as those of a removed route whose alerts still fire.
-    /// `unused` returns those of the given keys that belong to no group.
+    /// Removes expired log entries that still list firing alerts but no longer belong to a group, for example because
+    /// their route was removed. The callback `unused` is given candidate keys, and returns those without a group.
     pub fn remove_unused(&self, now: Time, unused: impl FnOnce(HashSet<LogKey>) -> HashSet<LogKey>) {
         let mut expired = self.all();
         expired.retain(|(_, entry)| entry.expires_at <= now && entry.is_open());
@@ -98,8 +99,9 @@ impl Nflog {
         self.entries.shrink();
     }
 
-    /// Replaces the entry `before` with `after` in memory, in the digest and on disk, or removes it if `after` is
-    /// `None`. Returns `false`, and leaves the entry for the next run, if it has changed meanwhile.
+    /// Replaces the log entry `before` with `after`, or removes it if `after` is `None`. Memory, the disk and the
+    /// hashes compared with peers are all updated. Does nothing and returns `false` if the stored entry is no longer
+    /// `before`.
     fn replace(&self, key: &LogKey, before: &Arc<LogEntry>, after: Option<LogEntry>) -> bool {
         let mut entries = self.entries.lock_shard(key);
         if !entries.get(key).is_some_and(|current| Arc::ptr_eq(current, before)) {

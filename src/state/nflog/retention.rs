@@ -1,11 +1,11 @@
 //! The rules for what the notification log keeps, replicates and hashes. Pure.
 //!
-//! An entry is kept and replicated until it expires. Each flush renews it while the receiver has one of the group's
-//! alerts as firing, so such an alert's history reaches a new node at any age.
+//! An entry is kept and replicated until it expires. Each flush extends it while the receiver believes that one of the
+//! group's alerts fires. So a new node gets the history of such an alert, however old it is.
 //!
-//! An entry's *core* is its count, its times, and the histories of the alerts that were firing in its last notification
-//! and have not ended since. No node drops any of that. Each node drops the other histories at its own time (`past`,
-//! `removal`), so nodes compare only cores.
+//! An entry's *core* is its notification count, its times, and the histories of the alerts that were firing in its last
+//! notification and have not ended since. A node keeps the core as long as it keeps the entry. Each node drops the
+//! other histories at its own time (`past`, `removal`), so the periodic comparison between nodes covers only cores.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -16,22 +16,24 @@ use crate::base::{
 };
 
 impl LogEntry {
-    /// Returns when the entry expires after a notification at `answered_at`. An entry with a resolution is kept for
-    /// `retention`. For any other, twice the `repeat_interval` is enough.
+    /// Returns when the log entry expires after a notification at `answered_at`. An entry that records a "resolved"
+    /// notification is kept for `retention`. Any other is kept for twice the `repeat_interval`, but at most for
+    /// `retention`.
     pub(super) fn end_of_life(&self, answered_at: Time, repeat_interval: Duration, retention: Duration) -> Time {
         let holds_ends = self.history.iter().any(|(_, history)| history.resolved.is_some());
         let lifetime = if holds_ends { retention } else { retention.min(repeat_interval.saturating_mul(2)) };
         answered_at.checked_add_signed(delta(lifetime)).unwrap_or(Time::MAX_UTC)
     }
 
-    /// Whether the alert of `history` was firing in the last notification and has not ended since. No node drops such a
-    /// history.
+    /// Whether the alert of `history` was firing in the log entry's last notification and has not ended since. A node
+    /// keeps such a history as long as it keeps the entry.
     pub(super) fn is_core(&self, history: &History) -> bool {
         history.open_firing().is_some_and(|fired| self.is_in_last(fired.answered_at))
     }
 
-    /// Returns what garbage collection keeps of the entry, or `None` if the whole entry goes. An expired entry stays
-    /// while it has an `alive` alert as firing, because a node that was down has yet to renew it.
+    /// Returns what garbage collection keeps of the log entry, or `None` if the whole entry is removed. `alive` says
+    /// whether an alert is still in the alert store. An expired entry stays while it lists such an alert as firing,
+    /// because a node that was down has had no chance to extend it.
     pub(super) fn kept(&self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let is_awaited = |alert: AlertHash, history: &History| history.may_be_firing() && alive(alert);
         if self.expires_at <= now && !self.histories().any(|(alert, history)| is_awaited(alert, history)) {
@@ -45,9 +47,9 @@ impl LogEntry {
         Some(kept.without_past(now, alive).unwrap_or(kept))
     }
 
-    /// Drops from a peer's entry the histories that are older than `retention`, unless this node's entry `mine` has
-    /// them too. Firing alerts stay at any age, unless the entry has expired. It then comes from a node that was
-    /// offline, and they may have ended long ago.
+    /// Drops the alert histories that are older than `retention` from a log entry that a peer sent, unless this node's
+    /// entry `mine` has them too. Histories of firing alerts stay at any age, except in an expired entry. Such an entry
+    /// comes from a node that was offline, so its alerts may have ended long ago.
     pub(super) fn drop_old_from_peer(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let is_current = self.expires_at > now;
 
@@ -61,17 +63,17 @@ impl LogEntry {
         });
     }
 
-    /// Returns the hash that nodes compare periodically to detect differences. It covers only the parts of the entry
-    /// that no node drops.
+    /// Returns the hash of the log entry that nodes compare periodically to detect differences. Of the alerts, it
+    /// covers only those still firing from the last notification, because each node drops the others at its own time.
     pub(super) fn core_hash(&self) -> u64 {
         self.hash_with(self.histories().filter(|(_, history)| self.is_core(history)))
     }
 
-    /// Returns until when the entry is part of the digest that nodes compare periodically.
+    /// Returns until when the log entry is included in the periodic comparison of hashes between nodes.
     ///
-    /// An entry without firing alerts leaves the digest soon, because a node may evict it. A node that has missed the
-    /// final "resolved" still has its firing copy in the digest, so that difference is noticed at any time. A node that
-    /// has to evict a recent or a firing entry differs from its peers until that entry leaves the digest.
+    /// An entry with firing alerts is compared until it expires, so a node that missed the final "resolved" is always
+    /// noticed. An entry without firing alerts is compared only briefly, because nodes may evict it. A node that has to
+    /// evict an entry that is still compared differs from its peers until this time.
     pub(super) fn compared_until(&self) -> Time {
         if self.histories().any(|(_, history)| self.is_core(history)) {
             return self.expires_at;
@@ -79,8 +81,9 @@ impl LogEntry {
         self.expires_at.min(self.notified_at.checked_add_signed(RECENT_END).unwrap_or(Time::MAX_UTC))
     }
 
-    /// Returns the hash that decides whether the entry is sent in a full state exchange. It covers all that a peer
-    /// would keep, so that both sides of a partition also learn the other's earlier notifications.
+    /// Returns the hash by which two nodes decide, in a full state exchange, whether to send this log entry. It covers
+    /// every alert history that a peer would keep, so that after a partition each side also learns of the other's
+    /// earlier notifications.
     pub(super) fn exchange_hash(&self, now: Time, retention: Duration) -> u64 {
         let (mut kept, mut past): (Vec<_>, Vec<_>) =
             self.histories().partition(|(_, history)| history.open_firing().is_some());

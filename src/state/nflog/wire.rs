@@ -1,8 +1,8 @@
-//! Log entries in protobuf: Alertmanager's fields under their numbers (tests/alertmanager/cluster.md), and ours from
-//! 1001 on (docs/developing/cluster-protocol.md). The same bytes are in the store, in the snapshot file and between
-//! nodes.
+//! Encodes notification log entries as protobuf. The same bytes are used in the database, in the snapshot file and
+//! between nodes.
 //!
-//! Alertmanager reads fields 1 to 8, which are derived from ours. An entry without our fields was written by
+//! Fields 1 to 8 are Alertmanager's (tests/alertmanager/cluster.md), and are derived from Carillon's own fields, which
+//! are numbered from 1001 (docs/developing/cluster-protocol.md). An entry without Carillon's fields was written by
 //! Alertmanager.
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -22,11 +22,12 @@ use crate::base::{
     },
 };
 
-/// How long before an entry's last notification a resolution still counts as recent. With the default
-/// `resolve_timeout`, a firing copy that missed an older resolution has expired.
+/// When a log entry is shrunk, it keeps the "resolved" notifications from this long before its last notification. Older
+/// ones are not needed: with the default `resolve_timeout`, a copy of the alert that missed them has expired.
 const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
 
-/// The number of bytes reserved for the small fields when a record is truncated to fit the snapshot file.
+/// When a log entry's lists of alerts are truncated to fit Alertmanager's record size limit, this many bytes are left
+/// free for its other fields.
 const SPARE_BYTES: usize = 64 << 10;
 /// The maximum number of bytes of an alert's hash as a varint.
 const HASH_BYTES_MAX: usize = 10;
@@ -135,8 +136,8 @@ struct KnownMessage {
     ends_at: Option<Timestamp>,
 }
 
-/// The protobuf form of one alert's [`History`]. `resolved` and `known` are boxed, because most alerts are firing and
-/// have neither.
+/// The protobuf form of one alert's notification [`History`]. The fields about the alert's end, `resolved` and `known`,
+/// are boxed, because most alerts are firing and have neither.
 #[derive(Clone, PartialEq, prost::Message)]
 struct HistoryMessage {
     #[prost(fixed64, tag = "1")]
@@ -346,8 +347,8 @@ impl MeshEntry {
         self
     }
 
-    /// Drops the histories of alerts that were notified as resolved long before the last notification. `None` if there
-    /// are no such histories.
+    /// Shrinks the log entry by dropping the histories of alerts that were notified as resolved long before its last
+    /// notification. Returns `None` if there is nothing to drop.
     pub fn without_old_resolutions(mut self) -> Option<Self> {
         let entry = self.entry.as_mut()?;
         let horizon = to_time(entry.notified_at.as_ref()).checked_sub_signed(RECENT_RESOLUTION)?;

@@ -1,8 +1,9 @@
-//! The digests of this node's records: hashes that two nodes compare to find what the other lacks. They are updated
-//! incrementally, so that a comparison costs the same however many records there are.
+//! Digests: hashes of this node's silences, log entries and alerts, which two nodes compare to find what the other
+//! lacks. They are updated incrementally, so that a comparison costs the same however many records there are.
 //!
-//! Silences and log entries report every change. Alerts do not report refreshes, which are frequent and leave the
-//! digest as it is. An alert is rechecked when it would expire.
+//! Silences and log entries are hashed again at every change. Alerts are not hashed again for a repeated post that only
+//! moves their end, because that is frequent and leaves the hash as it is. Instead an alert is rechecked when it would
+//! expire.
 
 use parking_lot::{Mutex, MutexGuard};
 
@@ -14,8 +15,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// The number by which the queue of changed alerts may exceed the number of alerts. Beyond it, the queue is dropped and
-/// the digest is rebuilt.
+/// Bounds the queue of changed alerts that wait to be hashed again. If it grows this much longer than the number of
+/// alerts, it is dropped, and all alerts are hashed afresh.
 const NOTED_MAX: usize = 4096;
 
 // The states of an alert in its digest. All releases have to use the same numbers.
@@ -33,9 +34,10 @@ pub(crate) struct Digests(Mutex<Tallies>);
 struct Tallies {
     silences: Tally,
     log: Tally,
-    /// The hashes of the alerts. `None` until the digest is first needed, and when it has to be rebuilt.
+    /// The hash of each alert, from which the digest for comparison with peers is computed. `None` until that digest is
+    /// first needed, and whenever all alerts have to be hashed afresh.
     alerts: Option<Tally>,
-    /// Fingerprints of alerts changed since the last digest.
+    /// The fingerprints of the alerts that have changed and have yet to be hashed again.
     noted: Vec<u64>,
 }
 
@@ -44,7 +46,8 @@ impl Digests {
         self.0.lock()
     }
 
-    /// Sets the content hash and expiry of a silence or log entry.
+    /// Adds or updates the silence or log entry `key` in the digest that is compared with peers. `content` is the hash
+    /// of its content, and it leaves the digest at `until`.
     pub fn set(&self, kind: Kind, key: &[u8], content: u64, until: Time) {
         let mut tallies = self.tallies();
         let Some(tally) = tallies.of(kind) else { return };
@@ -85,13 +88,13 @@ impl Digests {
         self.tallies().of(kind).map(|tally| tally.digest()).unwrap_or_default()
     }
 
-    /// Returns the number of keys in all digests, expired ones included.
+    /// Returns how many silences, log entries and alerts the digests currently track, expired ones included.
     pub fn keys(&self) -> usize {
         let Tallies { silences, log, alerts, noted } = &*self.tallies();
         silences.len() + log.len() + alerts.as_ref().map_or(0, Tally::len) + noted.len()
     }
 
-    /// The digest of the replicated alerts.
+    /// Returns the digest of the alerts that are replicated: a summary of hashes that a peer compares with its own.
     pub fn alerts_digest(&self, alerts: &Alerts, now: Time) -> Digest {
         self.tallies().alerts_at(alerts, now).digest()
     }
@@ -106,7 +109,8 @@ impl Digests {
 }
 
 impl Tallies {
-    /// Returns the hashes of the silences or of the log entries. `None` for alerts, which are updated lazily.
+    /// Returns the table of hashes for silences or for log entries, according to `kind`. `None` for alerts, whose table
+    /// is brought up to date only when it is read.
     fn of(&mut self, kind: Kind) -> Option<&mut Tally> {
         match kind {
             Kind::Silence => Some(&mut self.silences),

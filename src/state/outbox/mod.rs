@@ -1,4 +1,5 @@
-//! A bounded queue of local changes for the peers, and digests of all records that this node holds.
+//! The outbox: a bounded queue of local changes that wait to be sent to the peers. It also keeps the digests, the
+//! hashes that nodes compare to find the silences, log entries and alerts in which they differ.
 
 mod digests;
 
@@ -18,8 +19,8 @@ use crate::{
     },
 };
 
-/// Returns until when `alert` is replicated: as long as a peer may hold back its "resolved" notification, or have a
-/// stale copy that fires.
+/// Returns until when `alert` is still sent to peers after its end. That lasts as long as a peer may be delaying the
+/// alert's "resolved" notification, or may have an outdated copy that still fires.
 pub(crate) fn shared_until(alert: &Alert) -> Time {
     let end = alert.ends_at.and_then(|end| end.checked_add_signed(delta(HOLD)));
     end.unwrap_or(Time::MAX_UTC).max(copies_fire_until(alert).unwrap_or(Time::MIN_UTC))
@@ -88,8 +89,8 @@ impl Outbox {
         }
     }
 
-    /// Updates the digest of `kind` for a silence or log entry that has changed here or on a peer. `state` returns the
-    /// record's key and a hash of its content. The record is part of the digest until `until`.
+    /// Updates the hash of a changed silence or log entry in the digest, the summary that nodes compare to find
+    /// differences. `state` returns the item's key and a hash of its content. The item leaves the digest at `until`.
     pub fn update_digest<K: AsRef<[u8]>>(&self, kind: Kind, state: impl FnOnce() -> (K, u64), until: Time) {
         if let Some(queue) = &self.0 {
             let (key, content) = state();
@@ -97,15 +98,15 @@ impl Outbox {
         }
     }
 
-    /// Takes a silence or log entry out of the digest.
+    /// Removes the silence or log entry `key` from the digest, the summary that nodes compare to find differences.
     pub fn remove_from_digest(&self, kind: Kind, key: &[u8]) {
         if let Some(digests) = self.digests() {
             digests.remove(kind, key);
         }
     }
 
-    /// Removes expired records from the digests. Comparing digests does that too, but a node without peers never
-    /// compares.
+    /// Removes expired silences and log entries from the digests, the hashes that are compared with peers. Each
+    /// comparison does that too, but a node without peers never compares.
     pub fn expire(&self, now: Time) {
         if let Some(digests) = self.digests() {
             digests.expire(now);
@@ -119,12 +120,14 @@ impl Outbox {
         }
     }
 
-    /// Returns the digests of this node's records, or `None` without clustering.
+    /// Returns the hashes of silences, log entries and alerts that this node compares with its peers. `None` without
+    /// clustering.
     pub(crate) fn digests(&self) -> Option<&Digests> {
         self.0.as_ref().map(|queue| &queue.digests)
     }
 
-    /// Takes up to `max` changes, oldest first. Also returns whether any were dropped since the last call.
+    /// Takes up to `max` changes from the queue, oldest first. The flag says whether the queue has overflowed and lost
+    /// changes since the last call.
     #[must_use]
     pub fn drain(&self, max: usize) -> (Vec<Delta>, bool) {
         let Some(queue) = &self.0 else { return (Vec::new(), false) };

@@ -32,7 +32,8 @@ pub use wire::{decode_alert, encode_alert};
 
 /// The maximum size in bytes of an alert's annotations up to which peers get all of them.
 const SHARED_BYTES_MAX: usize = 4 << 20;
-/// If an alert's annotations exceed `SHARED_BYTES_MAX`, peers get only the values of at most this size in bytes.
+/// When an alert's annotations together exceed `SHARED_BYTES_MAX`, each annotation longer than this many bytes is left
+/// out of the copy for peers.
 const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 
 /// The effect of merging a peer's record.
@@ -40,15 +41,15 @@ const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 pub enum Merged {
     /// Nothing changed.
     Unchanged,
-    /// A silence changed.
+    /// The peer's record added or changed a silence on this node.
     Silence,
     /// The log entry with this key changed.
     Log(LogKey),
-    /// An alert changed, and has to be passed on to the pipeline. The fields are its entry, the change and the peer's
-    /// copy.
+    /// The peer's record changed an alert, which now has to be passed to the notification pipeline. The fields are the
+    /// alert's entry in the store, the kind of change, and the copy that the peer sent.
     Alert(Arc<Entry>, Change, Alert),
-    /// The record was ignored, because it is an unknown firing from a node with a different configuration. A receiver
-    /// of the same name may be somebody else there.
+    /// The peer's alert was ignored, because it is new to this node and the peer has a different configuration. A
+    /// receiver of the same name may stand for different people on the two nodes.
     ConfigMismatch,
 }
 
@@ -87,8 +88,8 @@ impl ConfigHashes {
 }
 
 impl Replica {
-    /// Merges a peer's record. The record is not forwarded, because that peer delivers it to all nodes. `is_in_group`
-    /// says whether a group still holds an alert.
+    /// Merges a silence, log entry or alert that a peer sent as `bytes`. It is not forwarded, because that peer sends
+    /// it to all nodes itself. `is_in_group` says whether one of this node's groups still holds a given alert.
     ///
     /// # Errors
     /// `bytes` is not a valid record of this `kind`.
@@ -171,7 +172,9 @@ impl Replica {
         encode_shared(&alert, origin)
     }
 
-    /// The digest of unexpired silences, of unexpired log entries, or of firing and recently resolved alerts.
+    /// Returns the digest of one `kind` of state: a summary of hashes that a peer compares with its own. It covers the
+    /// unexpired silences, the unexpired log entries, or the firing and recently resolved alerts. `scope` selects how
+    /// much of each log entry is hashed.
     #[must_use]
     pub fn digest(&self, kind: Kind, scope: Scope, now: Time) -> Digest {
         let Some(digests) = self.persister.outbox().digests() else { return Digest::default() };
@@ -187,7 +190,7 @@ impl Replica {
         Digest::of_hashes(self.nflog.shared(now).iter().map(|(key, entry)| (key_hash(key), hash(entry))))
     }
 
-    /// Returns the number of keys in the digests that are compared with peers, expired ones included.
+    /// Returns how many silences, log entries and alerts are tracked for comparison with peers, expired ones included.
     #[must_use]
     pub fn digest_keys(&self) -> usize {
         self.persister.outbox().digests().map_or(0, |digests| digests.keys())

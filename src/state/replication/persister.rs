@@ -1,11 +1,11 @@
-//! Writes alerts to disk and to the outbox, and loads them at the start.
+//! Writes alerts to disk, queues their changes for the peers, and loads the alerts at startup.
 //!
-//! An alert is written when it changes, and when the end on disk could soon pass. Frequent refreshes are not written,
-//! so the end on disk may be stale, and an alert that seems expired at the start is not resolved at once (see
-//! `alert::Phase`).
+//! An alert is written when it changes, and when the `endsAt` stored on disk could soon pass. Most repeated posts are
+//! not written, so the stored `endsAt` may be too early. An alert that seems expired at startup is therefore not
+//! resolved at once (see `alert::Phase`).
 //!
-//! Keys are sequence numbers, so that alerts that arrive together are stored together and a transaction touches few
-//! pages. With fingerprints as keys it would touch one page for each alert.
+//! The database keys are sequence numbers, so that alerts that arrive together are stored together and a transaction
+//! touches few pages. With fingerprints as keys it would touch one page for each alert.
 
 use std::{
     sync::{Arc, Weak},
@@ -30,10 +30,11 @@ use crate::{
     },
 };
 
-/// The interval at which all alerts are written to disk. It bounds how stale a stored end can be, so that a starting
-/// node can recognise an alert that really ended long ago.
+/// The interval at which all alerts are written to disk. It limits how outdated a stored `endsAt` can be, so that a
+/// starting node can recognise an alert that really ended long ago.
 pub const STORED_END_AGE_MAX: Duration = Duration::from_secs(3 * 3600);
-/// The time since its end after which an alert from disk is surely over, and gets no grace period.
+/// An alert on disk that ended more than this long ago is surely over, so a starting node does not wait for it to be
+/// posted again.
 const LONG_AGO: Duration = STORED_END_AGE_MAX.saturating_mul(2);
 
 /// The sequence numbers under which alerts are stored in the database.
@@ -118,8 +119,8 @@ impl AlertPersister {
         self.write(changed(Change::needs_disk_write));
     }
 
-    /// Updates the digest after a peer's record has changed `entry`, and writes the alert to disk if `change` requires
-    /// it.
+    /// Handles a change that a peer made to the alert `entry`: marks the alert to be hashed again for comparison with
+    /// peers, and writes it to disk if `change` requires that.
     pub fn persist_merged(&self, entry: &Arc<Entry>, change: Change) {
         self.outbox.note(entry.fingerprint());
         if change.needs_disk_write() {
@@ -127,7 +128,7 @@ impl AlertPersister {
         }
     }
 
-    /// Writes all entries, so that the next start has their current ends.
+    /// Writes all the given alerts to disk, changed or not, so that the next start loads their current `endsAt`.
     pub fn persist_all(&self, entries: &[Arc<Entry>]) {
         self.write(entries.iter());
     }
@@ -147,7 +148,8 @@ impl AlertPersister {
         self.remove_unless(fingerprints, |_| true);
     }
 
-    /// Deletes alerts from the disk, except those that are in memory and that `stays` accepts.
+    /// Deletes the alerts with `fingerprints` from the disk. An alert is spared if it is still in the alert store and
+    /// `stays` returns `true` for it.
     pub fn remove_unless(&self, fingerprints: &[Fingerprint], stays: impl Fn(&Entry) -> bool) {
         let alerts = self.alerts.upgrade();
         let in_memory = |fingerprint: Fingerprint| alerts.as_ref()?.get(fingerprint);

@@ -14,7 +14,8 @@ use crate::{
     },
 };
 
-/// The maximum size in bytes of a record whose buffers are reused for the next one. Larger buffers are freed.
+/// The encoder reuses its buffers for the next alert only if the encoded alert had at most this many bytes. Larger
+/// buffers are freed.
 const REUSED_BYTES_MAX: usize = 8 << 10;
 
 /// The protobuf form of an alert. In `labels` and `annotations`, names and values alternate.
@@ -47,7 +48,7 @@ struct AlertMessage {
     ended_through: Option<Timestamp>,
     #[prost(message, optional, tag = "13")]
     fires_until: Option<Timestamp>,
-    /// The time zone of the start, in minutes east of UTC. `end_zone` has the same unit.
+    /// The time zone in which the alert's `startsAt` was posted, in minutes east of UTC.
     #[prost(sint32, tag = "14")]
     start_zone: i32,
     #[prost(sint32, tag = "15")]
@@ -64,10 +65,11 @@ struct AlertMessage {
 /// What an alert's record says about the node that sent it. Older releases leave out some or all of the fields.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Origin {
-    /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the record has none.
+    /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the node did not send one.
     pub text_hash: u64,
     pub content_hash: u64,
-    /// Whether the sending node knows the alert only from disk, and so cannot confirm it.
+    /// Whether the sending node has only loaded the alert from its disk, and has had no confirmation that it is still
+    /// current.
     pub only_on_disk: bool,
 }
 
@@ -132,7 +134,8 @@ pub fn encode_alert(alert: &Alert) -> Vec<u8> {
     encode_shared(alert, Origin::default())
 }
 
-/// Encodes `alert` for the peers, with `origin` to describe this node.
+/// Encodes `alert` for the peers. `origin` adds the hashes of this node's configuration, and whether the alert was only
+/// loaded from disk.
 pub(super) fn encode_shared(alert: &Alert, origin: Origin) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
     append(alert, origin, &mut out);
@@ -193,7 +196,8 @@ fn pairs(texts: &[String]) -> Labels {
     pairs.iter().map(|[name, value]| (name, value)).collect()
 }
 
-/// An entry is encoded lazily, in the state that it has when the storage writer reaches it.
+/// Lets an alert be queued for the disk without being encoded first. It is encoded in the state that it has when the
+/// storage writer reaches it.
 impl Record for Entry {
     fn encode(&self, out: &mut Vec<u8>) {
         append(&self.lock(), Origin::default(), out);

@@ -1,5 +1,5 @@
-//! The changes that this node makes to silences, for users and for renewals. Each is sent to the peers, and a user's
-//! request is answered only when the change is on disk.
+//! Creates, edits, expires and automatically renews silences on this node. Each change is sent to the peers, and a
+//! user's request is answered only when the change is on disk.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,12 +20,14 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// How long a request waits for the disk. After a timeout the change stays in effect and is written later.
+/// How long a request to change a silence waits for the write to disk. After a timeout the change stays in effect, and
+/// is written later.
 const DISK_MAX: Duration = Duration::from_secs(5);
 
 impl Silences {
     /// Creates or edits a silence by the rules of tests/alertmanager/api.md, and returns its id once it is on disk. If
-    /// the comment has a new `EVERY!` schedule, the schedule's window replaces the times of `draft`.
+    /// the comment has a new recurring schedule (`EVERY! …`), the schedule's current or next window replaces the times
+    /// of `draft`.
     ///
     /// # Errors
     /// The draft is refused, and nothing has changed. Or the write fails, and the change is in effect (see
@@ -192,14 +194,16 @@ impl Silences {
         }
     }
 
-    /// Queues local changes for the peers. Called under the lock, to keep their order.
+    /// Queues the `changed` silences to be sent to the peers. Call it while the table of silences is locked, so that
+    /// changes keep their order.
     fn pass_on(&self, changed: &[Silence]) {
         for silence in changed {
             self.outbox.push(Kind::Silence, silence.id.as_str().as_bytes(), || wire::encode(silence));
         }
     }
 
-    /// Applies changes and queues them for the disk. Called under the lock, to keep their order.
+    /// Stores the `changed` silences in `table`, and queues them for the disk. The returned future resolves when they
+    /// are written. Queueing under the table's lock keeps the writes in order.
     pub(super) fn commit(&self, table: &mut SilenceTable, changed: Vec<Silence>, now: Time) -> Durable {
         let mut changes = Changes::with_capacity(changed.len());
         for silence in changed {
@@ -236,12 +240,12 @@ impl Silences {
         durable.within(DISK_MAX).await.map_err(|source| NotDurable { id, source }.into())
     }
 
-    /// Extends the acknowledgements (`ACK!`) that match a firing alert, and creates the next silence for each recurring
-    /// silence (`EVERY!`) that has begun. `firing` returns the labels of all firing alerts. It is called without a
-    /// lock, and only if needed.
+    /// Renews the silences that continue automatically. One whose comment begins with `ACK!` is extended while a
+    /// matching alert fires. One that begins with `EVERY!` gets a successor once it has started. `firing` returns the
+    /// labels of all firing alerts. It is called without a lock, and only if needed.
     ///
-    /// Every node does this, so the results are treated like records of peers: no limit applies, the watcher is not
-    /// called, and a newer change wins.
+    /// Every node does this, so the results are treated like silences from peers: no limit applies, the callback for
+    /// changes is not called, and a newer change wins.
     pub fn renew(&self, now: Time, firing: impl FnOnce() -> Vec<Labels>) {
         let renewable = self.table().renewable();
         if renewable.is_empty() {
@@ -266,9 +270,9 @@ impl Silences {
         }
     }
 
-    /// If `silence` is recurring and has begun, returns the silence for the next window and the current one as an
-    /// ordinary silence. The next one comes first, because a peer that got only the other could not continue the
-    /// series.
+    /// Continues a recurring silence that has started. Returns a new silence for the next window, followed by `silence`
+    /// turned into an ordinary one. That order matters, because a peer that got only the second could not continue the
+    /// series. `None` if `silence` is not recurring or has not started.
     fn recur(&self, silence: &Silence, table: &SilenceTable, now: Time) -> Option<Vec<Silence>> {
         let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
         if next.is_none() {

@@ -17,7 +17,8 @@ pub const END_KEPT_FOR: TimeDelta = TimeDelta::hours(1);
 #[derive(Default)]
 pub(super) struct Ended {
     index: Index,
-    /// The index keys of each silence, ordered by its end.
+    /// The recently ended silences, ordered by their end. Each maps to the hashes under which it is indexed, which are
+    /// needed to remove it from the index.
     keys: BTreeMap<(Time, Slot), IndexKeys>,
 }
 
@@ -55,7 +56,8 @@ impl Ended {
         }
     }
 
-    /// Visits the silences that may match these labels, possibly more than once.
+    /// Calls `each` with the sequence number of every recently ended silence that may match `labels`. A silence may be
+    /// reported more than once.
     pub fn candidates(&self, labels: &Labels, mut each: impl FnMut(Slot)) {
         self.index.candidates(labels, 0, |slot, _| each(slot));
     }

@@ -18,15 +18,15 @@ use crate::alert::{Labels, matcher::Matcher};
 /// A silence's sequence number in the table, which is never reused.
 pub(super) type Slot = u64;
 
-/// The maximum number of alternatives in a matcher that is used as an index key.
+/// A matcher such as `=~"a|b|c"` is used to index its silence only if it has at most this many alternatives.
 const LITERALS_MAX: usize = 64;
 
-/// The maximum length in bytes of an indexed prefix. Longer ones are truncated, because each length in use costs every
-/// alert a lookup.
+/// The maximum length in bytes of a prefix by which silences are indexed, as for `=~"web-.*"`. Longer prefixes are
+/// truncated, because each distinct length costs every alert one more lookup.
 const PREFIX_BYTES_MAX: usize = 32;
 
-/// The penalty, in index entries, for indexing a silence by a prefix rather than a whole value. Prefixes cost every
-/// alert extra lookups.
+/// A penalty on prefix matchers when choosing the matcher by which to index a silence, because prefixes cost every
+/// alert extra lookups. It is added to the number of silences that already share the prefix.
 const PREFIX_COST: usize = 8;
 
 /// A hasher that returns its input, because the index keys are hashes already.
@@ -47,14 +47,17 @@ impl Hasher for Identity {
 
 #[derive(Default)]
 pub(super) struct Index {
-    /// The silences by the hash of a label's name and value, each list sorted by slot. Collisions are harmless, since
-    /// every candidate is matched.
+    /// The silences that require an exact label value, by the hash of the label's name and value. Each list is sorted
+    /// by the silences' sequence numbers. Collisions are harmless, since each silence that is found is then matched in
+    /// full.
     by_value: ByHash<Vec<IndexEntry>>,
     /// The silences by the hash of a label's name and a prefix of its value.
     by_prefix: ByHash<PrefixBucket>,
-    /// For the hash of each label name, the prefix lengths in use, each with its number of keys.
+    /// For the hash of each label name, the lengths of the value prefixes by which silences are indexed. Each length
+    /// maps to the number of distinct prefixes of that length.
     lengths: ByHash<BTreeMap<usize, usize>>,
-    /// The silences that have no indexable matcher, sorted by slot. They are candidates for every alert.
+    /// The silences that have no matcher by which they could be indexed, sorted by sequence number. They have to be
+    /// tried for every alert.
     unindexed: Vec<IndexEntry>,
     size: usize,
 }
@@ -66,7 +69,7 @@ struct PrefixBucket {
     silences: Vec<IndexEntry>,
 }
 
-/// A prefix of a label's value.
+/// A prefix that a matcher such as `=~"web-.*"` requires of a label's value, in hashed form for the index.
 #[derive(Clone, Copy)]
 struct Prefix {
     name: u64,
@@ -83,17 +86,19 @@ impl Prefix {
     }
 }
 
-/// The keys under which a matcher set can be indexed.
+/// The hashes by which a silence can be looked up through one of its matchers: one for each value that the matcher
+/// accepts, or one for the prefix that it requires.
 enum MatcherKeys {
     Values(Vec<u64>),
     Prefix(Prefix),
 }
 
-/// A silence in the index. Its matchers are stored with its slot, because looking them up would cost more than matching
-/// them.
+/// A silence in the index: its sequence number and its matchers. The matchers are kept here, because fetching them from
+/// the table of silences would cost more than matching them.
 type IndexEntry = (Slot, MatcherSets);
 
-/// The keys under which a silence is indexed. Empty if it has no indexable matcher.
+/// The hashes of the label values or prefixes under which a silence is indexed. Empty if none of its matchers can be
+/// indexed.
 pub(super) type IndexKeys = Box<[u64]>;
 
 fn value_key(name: &str, value: &str) -> u64 {
@@ -110,7 +115,8 @@ impl Index {
         self.size
     }
 
-    /// Adds a silence and returns its keys.
+    /// Adds `silence` to the index under its sequence number `slot`. Returns the hashes under which it was filed, which
+    /// are needed to remove it.
     pub fn insert(&mut self, slot: Slot, silence: &Silence) -> IndexKeys {
         self.size += 1;
 
@@ -187,8 +193,8 @@ impl Index {
         }
     }
 
-    /// Calls `each` for the silences that may match `labels` and whose slot is above `newer_than`. A silence may be
-    /// visited more than once.
+    /// Calls `each` for the silences that may match `labels`, skipping those with a sequence number up to `newer_than`.
+    /// A silence may be visited more than once.
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
         let mut all_newer = |entries: &[IndexEntry]| {
             let from = entries.partition_point(|(slot, _)| *slot <= newer_than);
@@ -220,8 +226,8 @@ impl Index {
         }
     }
 
-    /// Picks the matcher of `set` whose index keys have the fewest entries so far, and returns its keys. `None` if no
-    /// matcher can be indexed.
+    /// Chooses the matcher of `set` by which to index a silence: the one whose values or prefix the fewest other
+    /// silences share. Returns the hashes to file the silence under, or `None` if no matcher can be indexed.
     fn cheapest(&self, set: &[Matcher]) -> Option<MatcherKeys> {
         let mut best: Option<(usize, MatcherKeys)> = None;
         for matcher in set {

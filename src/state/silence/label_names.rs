@@ -1,8 +1,8 @@
-//! A special matcher, such as `__label_names__=~"|alertname|pod"`, which limits a silence to alerts that have no other
-//! labels.
+//! A special matcher, such as `__label_names__=~"|alertname|pod"`, which limits a silence to alerts that have only the
+//! listed labels.
 //!
-//! It is a matcher because clients keep matchers when they edit a silence, whereas many drop annotations. Programs that
-//! do not know it see a missing label, which the empty alternative matches.
+//! It is a matcher rather than an annotation, because many clients drop annotations when they edit a silence. Other
+//! programs treat `__label_names__` as a missing label, which the leading empty alternative matches, so they ignore it.
 
 use crate::alert::{
     Labels,
@@ -12,14 +12,15 @@ use crate::alert::{
 /// The label name of the special matcher that limits a silence to alerts whose label names all match its expression.
 pub const LABEL_NAMES: &str = "__label_names__";
 
-/// Whether a silence applies this matcher to an alert's label names rather than to a value. Only the form
-/// `__label_names__=~"|…"` is special.
+/// Whether a matcher with this `name`, `op` and `value` has the special form `__label_names__=~"|…"`. In a silence,
+/// such a matcher is applied to each of an alert's label names, rather than to a label's value.
 #[must_use]
 pub fn limits_label_names(name: &str, op: MatchOp, value: &str) -> bool {
     op == MatchOp::Regex && name == LABEL_NAMES && value.starts_with('|')
 }
 
-/// Whether `matcher`, as part of a silence, matches `labels`. Unlike [`Matcher::matches`], this knows [`LABEL_NAMES`].
+/// Whether a silence's `matcher` matches `labels`. Unlike [`Matcher::matches`], this supports the special
+/// [`LABEL_NAMES`] matcher, which restricts the label names that an alert may have.
 #[must_use]
 pub fn matches(matcher: &Matcher, labels: &Labels) -> bool {
     if limits_label_names(matcher.name(), matcher.op(), matcher.value()) {

@@ -62,7 +62,7 @@ pub use table::Counts;
 /// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "silences";
 
-/// Settings of the silences.
+/// The command-line settings for silences: their retention, their limits, and optional behaviour.
 #[derive(Clone, Copy, Debug)]
 pub struct SilencesConfig {
     /// `--data.retention`: how long an ended silence stays visible.
@@ -78,7 +78,8 @@ pub struct SilencesConfig {
     /// Whether a receiver that was notified of an alert gets its resolution despite a silence
     /// (`--silences.send-resolved`).
     pub send_resolved: bool,
-    /// Whether every change is logged at INFO (`--log.silences`). Otherwise only the changes of users with a name are.
+    /// Whether every change to a silence is logged at INFO (`--log.silences`). Otherwise only changes by identified
+    /// users are logged.
     pub log_changes: bool,
     /// The matcher parse mode, which decides which label names are valid.
     pub mode: ParseMode,
@@ -154,8 +155,9 @@ impl Default for Query {
     }
 }
 
-/// How far a query's time may lie before that of the previous query and still count as reordered, without a check
-/// whether the clock was set back. That saves a clock read for each alert of each flush.
+/// A query of the silences may give a time up to this much earlier than the previous query, as concurrent queries do.
+/// Only a larger step back makes the node read the clock to see whether it was set back. That saves a clock read for
+/// each alert of each flush.
 const REORDERING_MAX: TimeDelta = TimeDelta::seconds(1);
 
 /// The kind of a change to a silence.
@@ -168,12 +170,12 @@ pub enum SilenceChange {
 /// A callback for each silence that is created or edited on this node.
 pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
 
-/// All silences of this node. It is shared by reference. [`Silences::set`] and [`Silences::expire`] wait for the disk,
-/// and queries never do.
+/// The store of all silences on this node. [`Silences::set`] and [`Silences::expire`] wait for the disk, and queries
+/// never do.
 pub struct Silences {
     table: Mutex<SilenceTable>,
-    /// The Unix time in milliseconds before which [`Silences::lifted`] finds no silence, or 0 if that is unknown. It is
-    /// read without the table's lock.
+    /// Until this Unix time in milliseconds, it is certain that no silence has recently ended. 0 if that is unknown. It
+    /// lets [`Silences::lifted`] return early without locking the table.
     none_ends_until: Arc<AtomicI64>,
     watcher: OnceLock<Watcher>,
     config: SilencesConfig,
@@ -263,8 +265,9 @@ impl Silences {
         Ok(())
     }
 
-    /// Adopts a snapshot file that another program, such as Alertmanager, has written. Removes the silences that the
-    /// file lacks, unless they changed after Carillon's own snapshot at `written_at`. Returns their ids.
+    /// Brings the silences in line with a snapshot file that another program, such as Alertmanager, has written.
+    /// Silences that the file lacks are removed, unless they changed after `written_at`, when Carillon last wrote the
+    /// file. Returns the removed ids.
     pub fn follow_snapshot(&self, written_at: Time) -> Vec<SilenceId> {
         let Some(listed) = self.snapshot_ids() else { return Vec::new() };
 
@@ -288,7 +291,8 @@ impl Silences {
         messages.into_iter().map(|message| Some(wire::read(message).ok()?.id)).collect()
     }
 
-    /// Prepares `silence` for the table, by applying this node's setting for acknowledgements (`ACK!`).
+    /// Prepares `silence` for storing, by copying into it this node's setting of whether a comment that begins with
+    /// `ACK!` makes a silence renew itself.
     fn adopted(&self, silence: Silence) -> Arc<Silence> {
         Arc::new(Silence { may_acknowledge: self.config.acknowledgements, ..silence })
     }
@@ -311,8 +315,9 @@ impl Silences {
         crate::base::blocking::lock(&self.table)
     }
 
-    /// Locks the table, and returns the time to query it at: `now`, or the later time that the table has advanced to.
-    /// Requests can be reordered, so the table goes back in time only if the clock confirms that it was set back.
+    /// Locks the table of silences, and returns it with the time to use for the query. That is normally `now`. If the
+    /// table has already been queried for a later time, it goes back in time only if the clock was really set back,
+    /// since concurrent requests can arrive out of order.
     #[inline]
     fn table_at(&self, now: Time) -> (MutexGuard<'_, SilenceTable>, Time) {
         let table = self.table();
@@ -331,7 +336,8 @@ impl Silences {
         self.metrics.silences_version_index_size.set(size(table.len()));
     }
 
-    /// Updates the digest that is compared with peers. Called under the lock, so that the latest version wins.
+    /// Updates the hash of `silence` in the digest, the summary that nodes compare to find differences. Call it while
+    /// the table is locked, so that the latest version wins.
     fn update_digest(&self, silence: &Silence) {
         let updated = silence.updated_at.timestamp_nanos_opt().unwrap_or_default();
         self.outbox.update_digest(Kind::Silence, || (silence.id.as_str(), updated.cast_unsigned()), silence.expires_at);
@@ -350,7 +356,7 @@ impl Silences {
     }
 
     /// Returns the silence with `id` and its state, for the API. `None` if it is unknown, has invalid matchers, or is
-    /// only kept as a tombstone.
+    /// past its retention and only kept so that an older version cannot come back.
     #[must_use]
     pub fn get(&self, id: &str) -> Option<(Arc<Silence>, State)> {
         self.metrics.silences_queries_total.inc();
@@ -392,8 +398,8 @@ impl Silences {
         self.silencing(alert, labels, now).0
     }
 
-    /// Returns the ids of the active silences that match an alert. If all of them are acknowledgements (`ACK!`), it
-    /// also returns the earliest of their starts.
+    /// Returns the ids of the active silences that match an alert. If all of them are acknowledgements (their comments
+    /// begin with `ACK!`), the second value is the earliest of their starts. Otherwise it is `None`.
     #[must_use]
     pub fn silencing(&self, alert: Fingerprint, labels: &Labels, now: Time) -> (Vec<SilenceId>, Option<Time>) {
         let mut cost = QueryCost::default();
@@ -430,19 +436,19 @@ impl Silences {
         self.table().matching(labels)
     }
 
-    /// Whether any silence may have ended recently. If not, [`Silences::lifted`] finds nothing for any alert. Takes no
-    /// lock.
+    /// Whether any silence may have ended recently. It is a cheap check without a lock: if it returns `false`, there is
+    /// no need to call [`Silences::lifted`] for any alert.
     #[must_use]
     pub fn may_be_lifted(&self, now: Time) -> bool {
         now.timestamp_millis() >= self.none_ends_until.load(Ordering::Relaxed)
     }
 
-    /// Returns the silence whose end is a reason to notify an alert again, or `None` if there is none. It must match
-    /// `labels`, have been active for at least `least`, and have ended after `notified`, the alert's last "firing"
-    /// notification. Of several, the one that ended last is returned. An end counts for an hour, or until the silence
-    /// is removed.
+    /// Returns the id of a recently ended silence that is a reason to notify the alert with `labels` again, or `None`
+    /// if there is none. The silence must have lasted at least `least`, and have ended after `notified`, the time of
+    /// the alert's last "firing" notification. Of several, the one that ended last is returned.
     ///
-    /// Another silence may still be active: see [`Silences::silenced_by`].
+    /// A silence counts for an hour after its end, or until it is removed. Another silence may still be active: see
+    /// [`Silences::silenced_by`].
     #[must_use]
     pub fn lifted(&self, labels: &Labels, notified: Time, least: Duration, now: Time) -> Option<SilenceId> {
         if !self.may_be_lifted(now) {
@@ -453,12 +459,13 @@ impl Silences {
         table.lifted(labels, notified, delta(least), now).map(|silence| silence.id.clone())
     }
 
-    /// Loads the cached matches of these alerts into the CPU cache, ahead of queries.
+    /// Prefetches the remembered lists of matching silences for `alerts` into the CPU cache, to speed up the queries
+    /// that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         self.table().prefetch(alerts);
     }
 
-    /// Drops the cached matches of an alert that has left the alert store.
+    /// Forgets which silences match `alert`. Call it when the alert has left the alert store.
     pub fn forget(&self, alert: Fingerprint) {
         self.table().forget(alert);
     }
@@ -470,7 +477,8 @@ impl Silences {
         table.counts(now)
     }
 
-    /// Merges a peer's record; the newer one wins. Returns whether anything changed.
+    /// Merges an encoded silence from a peer. Of two versions of a silence, the newer wins. Returns whether anything
+    /// changed.
     ///
     /// # Errors
     /// `bytes` is not a valid silence.
@@ -598,8 +606,9 @@ fn is_news(silence: &Silence, table: &SilenceTable, now: Time) -> bool {
     }
 }
 
-/// Whether `theirs` wins a merge against `mine`. The last write wins. On a tie the copy with a user name wins, because
-/// another program may have dropped the name. After that the content decides, so that all nodes agree.
+/// Whether `theirs` replaces `mine` when two versions of a silence are merged. The later `updated_at` wins. On a tie,
+/// the version that records who changed it wins, because another program may have dropped that field. After that the
+/// content decides, so that all nodes agree.
 fn is_newer(theirs: &Silence, mine: &Silence) -> bool {
     let by_time = theirs.updated_at.cmp(&mine.updated_at);
     let by_user = theirs.update.is_some().cmp(&mine.update.is_some());

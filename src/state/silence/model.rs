@@ -111,7 +111,7 @@ impl Act {
     }
 }
 
-/// Who changed a silence, and how. It is recorded only for users with a name.
+/// Who changed a silence, and how. It is recorded only if the user was identified by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Update {
     pub by: Box<str>,
@@ -120,8 +120,8 @@ pub struct Update {
     pub(super) at: Time,
 }
 
-/// How far `updated_at` may be from a user's change for that change to still count as the last one. Automatic renewals
-/// move `updated_at` by only a nanosecond each.
+/// How far a silence's `updated_at` may have moved since a user's change, for that user to still count as its last
+/// editor. It allows for automatic renewals, each of which adds one nanosecond.
 const RENEWALS_SPAN: TimeDelta = TimeDelta::microseconds(100);
 
 /// A silence matches an alert if all matchers of any of these sets do.
@@ -136,8 +136,8 @@ pub(super) fn fits(sets: &MatcherSets, labels: &Labels) -> bool {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Silence {
     pub id: SilenceId,
-    /// The sets of matchers, of which one has to match. API v2 creates and shows only one set. Matchers are in the
-    /// order given.
+    /// The sets of matchers. The silence applies to an alert if all matchers of at least one set match. API v2 creates
+    /// and shows only one set. Matchers keep the order in which they were given.
     pub matcher_sets: MatcherSets,
     pub starts_at: Time,
     pub ends_at: Time,
@@ -147,11 +147,12 @@ pub struct Silence {
     pub created_by: Box<str>,
     pub comment: Box<str>,
     pub annotations: BTreeMap<String, String>,
-    /// The last recorded change by a named user, which may be outdated. Read it through [`Silence::last_update`].
+    /// Who last changed the silence and how, if that user was identified. Another program may have edited the silence
+    /// since without updating this, so read it through [`Silence::last_update`].
     pub(super) update: Option<Box<Update>>,
     pub(super) preserved: Option<Box<PreservedFields>>,
-    /// Whether this node treats a comment that begins with `ACK!` as an acknowledgement. It is neither stored nor
-    /// replicated.
+    /// Whether a comment that begins with `ACK!` makes this silence renew itself while a matching alert fires. It is
+    /// copied from this node's settings, and is neither stored nor replicated.
     pub(super) may_acknowledge: bool,
 }
 
@@ -183,14 +184,15 @@ impl Silence {
 }
 
 impl Silence {
-    /// Returns who made the last change, or `None` if that user had no name. A name with an older time is ignored,
-    /// because another program may have edited the silence and kept the field.
+    /// Returns who last changed the silence and how, or `None` if that is unknown. A stored name that is older than the
+    /// last change is ignored, because another program may have edited the silence and kept the field.
     #[must_use]
     pub fn last_update(&self) -> Option<&Update> {
         self.update.as_deref().filter(|update| (self.updated_at - update.at).abs() < RENEWALS_SPAN)
     }
 
-    /// Records that the user `name` made this version of the silence by `act`. Without a name, the record is cleared.
+    /// Returns the silence with a note that the user `name` made its last change, of the kind `act`. If `name` is
+    /// `None`, any earlier note is removed.
     pub(super) fn signed(self, name: Option<&str>, act: Act) -> Silence {
         let update = name.map(|name| Box::new(Update { by: name.into(), act, at: self.updated_at }));
         Silence { update, ..self }
@@ -214,9 +216,9 @@ impl Silence {
         self.state(now) == State::Active
     }
 
-    /// Whether the silence has started at `now`. One that was active when it was written has started on every node,
-    /// even if that node's clock is somewhat behind. So has one that was expired by hand, which is thus over on every
-    /// node.
+    /// Whether the silence has started at `now`. To allow for a clock that is somewhat behind, it also counts as
+    /// started if it was already active when it was last changed. A silence that was expired by hand always counts as
+    /// started, so that it is over on every node.
     pub(super) fn has_begun(&self, now: Time) -> bool {
         let is_near = || self.updated_at - now <= CLOCK_WRONG || self.was_ended();
         self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())
@@ -233,7 +235,8 @@ impl Silence {
         self.ends_at <= self.updated_at
     }
 
-    /// Whether the silence was active for at least `least` in total, and ended after the notification at `notified`.
+    /// Whether the silence lasted at least `least`, and ended after `notified`, the time of an alert's last
+    /// notification. Its end may then be a reason to notify that alert again.
     pub(super) fn kept_quiet(&self, notified: Time, least: TimeDelta) -> bool {
         let quiet = self.ends_at - self.starts_at;
         // A silence that was expired before it began ends where it starts.
@@ -311,7 +314,8 @@ impl Silence {
     }
 }
 
-/// The longest time for which a changed silence is kept only because an older version of it would still be active.
+/// An edited or expired silence is kept while its previous version would still be active, so that an offline node
+/// cannot bring that version back. This is the upper limit on that time.
 const CHANGE_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 /// When a silence that ends at `ends_at` may be removed.
@@ -354,7 +358,7 @@ pub struct Draft {
     /// The id of the silence to edit. `None` or an empty id creates a new silence.
     pub id: Option<String>,
     pub matchers: Vec<MatcherText>,
-    /// The requested start. `None`, which stands for Go's zero time, means now.
+    /// The requested start of the silence. `None` means now, and is also used for a request that gives Go's zero time.
     pub starts_at: Option<Time>,
     pub ends_at: Option<Time>,
     pub created_by: String,

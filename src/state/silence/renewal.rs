@@ -25,9 +25,11 @@ use crate::{alert::Labels, base::clock::Time};
 /// The comment prefix that makes a silence an acknowledgement, which is extended while a matching alert fires. The
 /// tools karma and kthxbye use the same prefix.
 pub const ACK_PREFIX: &str = "ACK!";
-/// The longest time after its start to which an acknowledgement (`ACK!`) is extended.
+/// A silence whose comment begins with `ACK!` is extended while a matching alert fires, but only until this long after
+/// its start.
 pub const ACK_MAX: TimeDelta = TimeDelta::hours(24);
-/// The time by which an acknowledgement (`ACK!`) is extended, once it has less than this time left.
+/// A silence whose comment begins with `ACK!` is extended by this much at a time, whenever it has less than this left
+/// and a matching alert fires.
 const ACK_STEP: TimeDelta = TimeDelta::minutes(5);
 
 impl Silence {
@@ -46,8 +48,8 @@ impl Silence {
         Schedule::parse(&self.comment).ok().flatten()
     }
 
-    /// Returns the comment without a leading schedule. When a recurring silence starts, its comment loses `EVERY!` but
-    /// keeps the schedule.
+    /// Returns the silence's comment without a leading schedule. This is for a recurring silence that has started,
+    /// whose comment has lost the prefix `EVERY!` but still begins with the schedule.
     #[must_use]
     pub fn free_text(&self) -> &str {
         let comment = self.comment.trim();
@@ -62,7 +64,8 @@ impl Silence {
         (self.acknowledgement().is_some() || self.comment.starts_with(EVERY_PREFIX)) && self.is_usable()
     }
 
-    /// Returns a copy that is changed by `edit` and one nanosecond newer, so that every node computes the same record.
+    /// Returns a copy of the silence that is changed by `edit`, for an automatic renewal. Its `updated_at` is one
+    /// nanosecond later rather than the current time, so that every node computes the same result.
     fn derived(&self, retention: Duration, edit: impl FnOnce(&mut Silence)) -> Silence {
         self.touched(self.updated_at, retention, edit)
     }
@@ -90,8 +93,9 @@ impl Draft {
     }
 }
 
-/// Sets the times of `draft` to the current or next window of the `EVERY!` schedule in its comment. Returns whether it
-/// did. The times stay if there is no schedule, or if `old`, the edited silence, already has the same one.
+/// If the comment of `draft` has a recurring schedule (`EVERY! …`), sets the draft's start and end to the schedule's
+/// current or next window. Returns whether it did. The times are left alone if `old`, the silence being edited, already
+/// has the same schedule.
 pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time) -> Result<bool, ScheduleError> {
     let Some((schedule, _)) = Schedule::parse(&draft.comment)? else { return Ok(false) };
 
@@ -109,8 +113,9 @@ pub(super) fn apply_schedule(draft: &mut Draft, old: Option<&Silence>, now: Time
     Ok(true)
 }
 
-/// Returns extended copies of the acknowledgements (`ACK!`) among `silences` that end soon and match a firing alert.
-/// Calls `firing` only if one ends soon.
+/// Finds the `silences` whose comment begins with `ACK!`, which end soon, and which match a firing alert. Returns
+/// copies of them with a later end. `firing` supplies the labels of the firing alerts, and is called only if such a
+/// silence ends soon.
 pub(super) fn extensions(
     silences: &[Arc<Silence>],
     firing: impl FnOnce() -> Vec<Labels>,
@@ -153,8 +158,8 @@ fn extension(silence: &Silence, retention: Duration, now: Time) -> Option<Silenc
 pub(super) struct Recurrence {
     /// The silence that has started, with `EVERY!` removed from its comment.
     pub current: Silence,
-    /// The silence for the next window. `None` if the current one is past its retention: a record that ended the series
-    /// may have been removed by now.
+    /// The silence for the schedule's next window. `None` if the current silence is past its retention. The series is
+    /// not continued then, because somebody may have ended it with a change that has since been garbage-collected.
     pub next: Option<Silence>,
 }
 
@@ -179,8 +184,9 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
 }
 
-/// Returns expired copies of the silences that were generated from the recurring silence `old`, if `changed` shows that
-/// a person edited it without knowing that it had started. Those silences still follow the old schedule.
+/// Handles an edit of a recurring silence that arrives after this node has already continued the series. `old` is this
+/// node's version, and `changed` the edited one. Returns expired copies of the successors of `old`, because they still
+/// follow the old schedule.
 pub(super) fn void_successors<'a>(
     old: &Silence,
     changed: &Silence,
@@ -210,8 +216,9 @@ pub(super) fn void_successors<'a>(
         .collect()
 }
 
-/// Returns the id for the successor of `silence` that starts at `starts_at`. It is derived from the content, so that
-/// nodes agree even if one has missed a window. All releases must compute the same id.
+/// Returns the id for the next occurrence of the recurring `silence`, which starts at `starts_at`. The id is a hash of
+/// that start and the silence's content, so that nodes agree even if one has missed an occurrence. All releases must
+/// compute the same id.
 fn next_id(silence: &Silence, starts_at: Time) -> SilenceId {
     let mut hash = Sha256::new_with_prefix(starts_at.timestamp().to_be_bytes());
     let matchers = silence.matcher_sets.iter().flatten();

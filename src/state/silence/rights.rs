@@ -11,8 +11,8 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct User {
     pub name: Option<String>,
-    /// Whether `name` replaces the `createdBy` of a request. It does not for a login to the API, because karma and
-    /// Grafana use one login for many people.
+    /// Whether the user's name replaces the `createdBy` that the request gives. It is `false` for a login to the API,
+    /// because karma and Grafana use one login for many people.
     pub is_author: bool,
     pub rights: Rights,
 }
@@ -22,7 +22,8 @@ pub struct User {
 pub enum Rights {
     #[default]
     All,
-    /// Only the alerts that match all matchers of at least one of these rules.
+    /// The user may silence only alerts that match one of these rules. Each rule is a list of matchers that all have to
+    /// match.
     Within(Vec<Arc<[Matcher]>>),
 }
 
@@ -46,7 +47,8 @@ impl Rights {
         }
     }
 
-    /// Whether a silence with `matchers` is allowed, because all alerts that it can match lie within one rule.
+    /// Whether the user may create a silence with `matchers`. That requires one of the user's rules to cover every
+    /// alert that the silence can match.
     #[must_use]
     pub fn allow(&self, matchers: &[Matcher]) -> bool {
         let Rights::Within(rules) = self else { return true };
@@ -59,8 +61,8 @@ impl Rights {
         matches!(self, Rights::All) || self.rule_for(labels).is_some()
     }
 
-    /// Returns the matchers to add to `matchers` so that a silence for the alert with `labels` is allowed. Empty if it
-    /// is allowed already, or if no rule covers the alert.
+    /// Returns the matchers that have to be added to `matchers` before the user may silence the alert with `labels`.
+    /// Empty if the silence is allowed already, or if the user may not silence that alert at all.
     #[must_use]
     pub fn lacking(&self, matchers: &[Matcher], labels: &Labels) -> Vec<Matcher> {
         let Some(rule) = self.rule_for(labels) else { return Vec::new() };
@@ -71,7 +73,8 @@ impl Rights {
         rule.iter().filter(|wanted| !implies(matchers, wanted)).cloned().collect()
     }
 
-    /// Whether any rule has a matcher for the label named `label`.
+    /// Whether the label named `label` affects what the user may silence, because one of the user's rules has a matcher
+    /// for it.
     #[must_use]
     pub fn depend_on(&self, label: &str) -> bool {
         self.rules().iter().flat_map(|rule| rule.iter()).any(|matcher| matcher.name() == label)
@@ -133,7 +136,8 @@ impl User {
         }
     }
 
-    /// Builds the error that says which alerts the user may silence. `advice` is appended if there are any.
+    /// Builds the error for a forbidden change to a silence. Its text says which alerts the user may silence, followed
+    /// by `advice`. A user who may silence nothing is told that instead.
     #[must_use]
     pub fn refusal(&self, advice: &str) -> Forbidden {
         let text = |rule: &Arc<[Matcher]>| rule.iter().map(Matcher::to_string).collect::<Vec<_>>().join(" and ");

@@ -16,8 +16,8 @@ pub(super) const EVERY_PREFIX: &str = "EVERY!";
 const EXAMPLE: &str = "write it like: EVERY! tuesday 02:00-04:00 Europe/Berlin";
 const DAY_NAMES: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 const DAY_MINUTES: u32 = 24 * 60;
-/// The number of days that are searched for a window. It is more than two weeks, because the change to daylight saving
-/// time can skip a weekly window.
+/// How many days are searched for the next occurrence of a schedule. It is more than two weeks, because the change to
+/// daylight saving time can skip a weekly occurrence.
 const SEARCH_DAYS: usize = 21;
 
 /// A set of weekdays, never empty. Bit 0 is Monday.
@@ -34,12 +34,12 @@ pub struct Window {
 /// When a recurring silence is active: a time range on certain weekdays, in the local time of a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule {
-    /// The days on which a window starts.
+    /// The weekdays on which the recurring silence starts. It may last into the following day.
     days: Days,
-    /// The start of a window in minutes after midnight, up to 23:59.
+    /// The local time at which the recurring silence starts, in minutes after midnight, up to 23:59.
     start: u32,
-    /// The end of a window in minutes after midnight, from 00:01 to 24:00. It is on the next day if it is not after
-    /// `start`.
+    /// The local time at which the recurring silence ends, in minutes after midnight, from 00:01 to 24:00. If it is not
+    /// after `start`, it is on the next day.
     end: u32,
     zone: Tz,
 }
@@ -181,13 +181,15 @@ impl Schedule {
         self.zone
     }
 
-    /// Returns the window that contains `now`, or else the next one. `None` only at the limits of representable dates.
+    /// Returns the occurrence of the schedule that contains `now`, or else the next one. `None` only at the limits of
+    /// representable dates.
     #[must_use]
     pub fn window_at(&self, now: Time) -> Option<Window> {
         self.find_window(now, |window| window.ends_at > now)
     }
 
-    /// Returns the first window that starts at or after `at`. `None` only at the limits of representable dates.
+    /// Returns the first occurrence of the schedule that starts at or after `at`. `None` only at the limits of
+    /// representable dates.
     #[must_use]
     pub fn window_after(&self, at: Time) -> Option<Window> {
         self.find_window(at, |window| window.starts_at >= at)

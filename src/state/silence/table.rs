@@ -30,7 +30,8 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// The maximum number of new silences that are matched against an alert one by one. With more, the index is used.
+/// If at most this many silences were added since an alert was last checked, each of them is matched against the alert
+/// directly. With more, the index is used.
 const SCAN_MAX: u64 = 8;
 
 #[derive(Default)]
@@ -39,15 +40,17 @@ pub(super) struct SilenceTable {
     by_id: HashMap<SilenceId, Slot>,
     last_slot: Slot,
     index: Index,
-    /// The silences that have not begun at `advanced_to`, ordered by start.
+    /// The silences that had not started when states were last updated (`advanced_to`), as start time and sequence
+    /// number.
     pending: BTreeSet<(Time, Slot)>,
-    /// The silences that have begun and not ended before `advanced_to`, ordered by end.
+    /// The silences that were active when states were last updated (`advanced_to`), as end time and sequence number.
     active: BTreeSet<(Time, Slot)>,
-    /// The silences that ended within the hour before `advanced_to`.
+    /// The silences that ended within the last hour, as of the last update of states (`advanced_to`).
     ended: Ended,
-    /// The Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence, or 0 if that is unknown.
+    /// Until this Unix time in milliseconds, it is certain that no silence has recently ended, so
+    /// [`SilenceTable::lifted`] need not be called. 0 if that is unknown.
     none_ends_until: Arc<AtomicI64>,
-    /// The time up to which the silences' states have been advanced. `None` before the first use.
+    /// The time for which the silences were last sorted into pending, active and ended. `None` before the first use.
     advanced_to: Option<Time>,
     cached: FingerprintMap<CachedMatches>,
     /// The ids of the silences that renew themselves: acknowledgements (`ACK!`) and recurring silences (`EVERY!`).
@@ -56,20 +59,23 @@ pub(super) struct SilenceTable {
 
 struct Entry {
     silence: Arc<Silence>,
-    /// The keys under which the silence is indexed. `None` if it has ended or has invalid matchers.
+    /// The hashes of label values or prefixes under which the silence is indexed. `None` if it is not in the index,
+    /// because it has ended or has invalid matchers.
     keys: Option<IndexKeys>,
 }
 
 /// The cached set of silences that match one alert.
 struct CachedMatches {
-    /// The slot (sequence number) up to which all silences have been matched against the alert.
+    /// The sequence number of the newest silence that has been matched against the alert. Later queries only have to
+    /// try newer silences.
     up_to: Slot,
     slots: Box<[Slot]>,
-    /// Whether the alert was queried since the last garbage collection.
+    /// Whether this alert's cached list of matching silences was read since the last garbage collection. If not, the
+    /// next one drops it.
     is_used: bool,
 }
 
-/// The numbers of silences that one query had to match, and that it could skip, for the metrics.
+/// Counts, for the metrics, how many silences a query compared with an alert, and how many it could skip.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct QueryCost {
     pub scanned: u64,
@@ -99,8 +105,8 @@ impl SilenceTable {
         self.records.get(slot).map(|entry| &entry.silence)
     }
 
-    /// Returns the time up to which the silences' states have been advanced. A query for an earlier time costs as much
-    /// as loading all silences.
+    /// Returns the time for which the silences were last sorted into pending, active and ended. A query for an earlier
+    /// time has to sort them all again, which costs as much as loading them.
     pub fn advanced_to(&self) -> Option<Time> {
         self.advanced_to
     }
@@ -150,8 +156,8 @@ impl SilenceTable {
         self.last_slot
     }
 
-    /// Returns the slot for the `edited` version of the silence in `slot`. That is a new slot if the edit invalidates
-    /// the cached matches.
+    /// Returns the sequence number for `edited`, the new version of the silence numbered `slot`. The number is new if
+    /// the matchers changed or an ended silence is revived, so that alerts are matched against the silence again.
     fn slot_for_edit(&mut self, slot: Slot, edited: &Silence, now: Time) -> Slot {
         self.untrack_state(slot);
         let Some(entry) = self.records.get(&slot) else { return self.next_slot() };
@@ -165,7 +171,8 @@ impl SilenceTable {
         self.next_slot()
     }
 
-    /// Puts a silence into the set of its state, and into the index if it can still silence anything.
+    /// Files the silence with the sequence number `slot` as pending, active or ended. A pending or active silence is
+    /// also added to the index by labels.
     fn track_state(&mut self, slot: Slot, now: Time) {
         let Some(entry) = self.records.get_mut(&slot) else { return };
         let silence = &entry.silence;
@@ -308,14 +315,16 @@ impl SilenceTable {
         self.cached.insert(alert, CachedMatches { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
 
-    /// Returns a handle to the Unix time in milliseconds before which [`SilenceTable::lifted`] finds no silence for any
-    /// alert. The value is 0 if that is unknown. It can be read without the table's lock.
+    /// Returns a shared value that can be read without the table's lock: the Unix time in milliseconds until which no
+    /// silence can have recently ended, or 0 if that is unknown. Before that time, [`SilenceTable::lifted`] need not be
+    /// called.
     pub fn none_ends_until(&self) -> Arc<AtomicI64> {
         Arc::clone(&self.none_ends_until)
     }
 
-    /// Returns the last silence that matches `labels`, was active for at least `least`, and ended after `notified` and
-    /// within the last hour. See [`super::Silences::lifted`].
+    /// Returns the silence that matches `labels` and ended most recently, as a reason to notify that alert again. It
+    /// must have lasted at least `least`, and have ended within the last hour and after `notified`, the time of the
+    /// alert's last notification. See [`super::Silences::lifted`].
     pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
         self.advance(now);
 
@@ -356,12 +365,13 @@ impl SilenceTable {
         self.records.get(&slot).is_some_and(|entry| entry.keys.is_some())
     }
 
-    /// Loads the cached matches of `alerts` into the CPU cache, ahead of queries.
+    /// Prefetches the remembered lists of matching silences for `alerts` into the CPU cache, to speed up the queries
+    /// that follow.
     pub fn prefetch(&self, alerts: impl Iterator<Item = Fingerprint>) {
         black_box(alerts.filter_map(|alert| self.cached.get(&alert)).fold(0, |sum, cached| sum ^ cached.up_to));
     }
 
-    /// Drops an alert's cached matches.
+    /// Forgets which silences match `alert`, to free the memory of that cached result.
     pub fn forget(&mut self, alert: Fingerprint) {
         self.cached.remove(&alert);
         shrink!(self.cached);

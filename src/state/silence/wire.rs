@@ -107,8 +107,8 @@ pub fn encode(silence: &Silence) -> Vec<u8> {
     message(silence).encode_to_vec()
 }
 
-/// Returns the encoded size in bytes, as Alertmanager measures it for its limit: without the copy of the matchers for
-/// older releases.
+/// Returns the size of `silence` in bytes, as Alertmanager measures it for `--silences.max-silence-size-bytes`. That is
+/// the encoded size without the second copy of the matchers, which is written for older Alertmanagers.
 #[must_use]
 pub fn size(silence: &Silence) -> usize {
     let mut message = message(silence);
