@@ -1,4 +1,5 @@
-//! Tracks the open questions (requests between nodes) in both directions, without I/O.
+//! Tracks requests between nodes (*questions*): those that this node has sent and that await answers, and those that it
+//! has received, to recognize duplicates. No I/O.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,15 +11,15 @@ use tokio::{sync::mpsc, time::Instant};
 
 use crate::base::shrink::shrink;
 
-/// The time after which a question that is unanswered over UDP is retried over TCP.
+/// The time after which a request to a peer that got no answer over UDP is retried over TCP.
 pub(super) const TCP_AFTER: Duration = Duration::from_millis(300);
-/// The maximum number of this node's questions that may be open at once.
+/// The maximum number of this node's requests to peers that may await answers at once.
 const OPEN_MAX: usize = 4096;
-/// How long a received question or notice is remembered, so that its duplicates are recognized.
+/// How long a request or one-way message from a peer is remembered, so that its duplicates are recognized.
 const DEDUP_WINDOW: Duration = Duration::from_secs(30);
 const DEDUP_ENTRIES_MAX: usize = 8192;
 
-/// The questions that this node has sent and that still wait for answers, by nonce.
+/// The requests that this node has sent to peers and that still await answers, by the nonce that identifies each.
 #[derive(Default)]
 pub(super) struct Outgoing {
     open: BTreeMap<u64, Question>,
@@ -27,16 +28,16 @@ pub(super) struct Outgoing {
 struct Question {
     waiting: BTreeSet<String>,
     answers: mpsc::Sender<(String, Bytes)>,
-    /// The encoded question, kept for the retry over TCP.
+    /// The encoded request, kept for the retry over TCP.
     message: Bytes,
     until: Instant,
-    /// When to retry the question over TCP, or `None` if it has already been sent over TCP.
+    /// When to retry the unanswered request over TCP, or `None` if it has already been sent over TCP.
     tcp_at: Option<Instant>,
 }
 
 impl Outgoing {
-    /// Registers a question to `peers`. `times` holds its deadline and the time of its retry over TCP. Returns false if
-    /// too many questions are open.
+    /// Registers the request `message` as awaiting answers from `peers`, which go to the channel `answers`. `times`
+    /// holds its deadline and the time of its retry over TCP. Returns false if too many requests await answers.
     pub fn open(
         &mut self,
         nonce: u64,
@@ -57,8 +58,8 @@ impl Outgoing {
         true
     }
 
-    /// Records the answer of the peer `from`, and passes `payload` to the caller. `payload` is `None` if the peer did
-    /// not understand the question.
+    /// Records that the peer `from` has answered the request `nonce`, and passes the answer `payload` to the task that
+    /// asked. `payload` is `None` if the peer did not understand the request.
     pub fn answered(&mut self, nonce: u64, from: &str, payload: Option<Bytes>) {
         let Some(question) = self.open.get_mut(&nonce) else { return };
         if !question.waiting.remove(from) {
@@ -78,8 +79,8 @@ impl Outgoing {
         self.open.values().map(|question| question.tcp_at.unwrap_or(question.until).min(question.until)).min()
     }
 
-    /// Drops expired questions. Returns the questions to retry over TCP now, each with the peers that have not
-    /// answered.
+    /// Drops the requests whose deadline has passed. Returns the encoded requests to retry over TCP now, each with the
+    /// peers that have not answered it.
     pub fn advance(&mut self, now: Instant) -> Vec<(Vec<String>, Bytes)> {
         self.open.retain(|_, question| question.until > now && !question.answers.is_closed());
 
@@ -95,21 +96,21 @@ impl Outgoing {
     }
 }
 
-/// Deduplicates peers' questions and notices, which can arrive over both UDP and TCP.
+/// Deduplicates the requests and one-way messages from peers, which can arrive over both UDP and TCP.
 #[derive(Default)]
 pub(super) struct Incoming {
     known: BTreeMap<(String, u64), Option<Option<Bytes>>>,
     order: std::collections::VecDeque<(Instant, (String, u64))>,
 }
 
-/// Whether a received question is new or a duplicate.
+/// Whether a request from a peer is new or a duplicate.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Seen {
-    /// The question is new, and must be passed to the handler.
+    /// The request has not been seen before, and must be handled.
     New,
-    /// The question is a duplicate of one that is still being handled. The answer will be sent when it is ready.
+    /// The request is a duplicate of one that is still being handled. The answer will be sent when it is ready.
     Running,
-    /// The question is a duplicate of one that was answered. This stored answer is sent again.
+    /// The request is a duplicate of one that was answered. The value is that answer, to be sent again.
     Answered(Option<Bytes>),
 }
 
@@ -128,8 +129,8 @@ impl Incoming {
         Seen::New
     }
 
-    /// Evicts the entries that are too old or too many. It must also be called while no questions arrive, or the
-    /// answers from a burst of questions would stay in memory.
+    /// Forgets received requests and their stored answers, oldest first, while they are too old or too many. It must
+    /// also be called while no requests arrive, or the answers from a burst would stay in memory.
     pub fn forget_old(&mut self, now: Instant) {
         let is_old = |at: Instant| now.saturating_duration_since(at) > DEDUP_WINDOW;
         while self.order.len() >= DEDUP_ENTRIES_MAX || self.order.front().is_some_and(|(at, _)| is_old(*at)) {

@@ -21,15 +21,17 @@ impl View {
         self.clock_correction_after(self.last_correction)
     }
 
-    /// Like [`View::clock_correction`], but takes the previous correction from `last`.
+    /// Returns the offset to add to this node's wall clock, like [`View::clock_correction`]. `last` is the offset that
+    /// has applied so far, in place of the one stored in this view.
     #[must_use]
     pub fn clock_correction_after(&self, last: TimeDelta) -> TimeDelta {
         let kept = || self.members.iter().filter_map(offset_of).find(|offset| confirms(*offset, last));
         self.majority_offset().or_else(kept).unwrap_or_default()
     }
 
-    /// Returns a live peer whose clock matches neither this node's raw clock nor that clock plus `correction`. Returns
-    /// `None` if there is no such peer, or if a majority decides which clock is right.
+    /// Returns a live peer whose clock disagrees with this node's, both with and without this node's clock
+    /// `correction`. Returns `None` if there is no such peer, or if a majority of the members decides which clock is
+    /// right.
     #[must_use]
     pub fn disputed_clock(&self, correction: TimeDelta) -> Option<&Member> {
         let differs = |offset: TimeDelta| offset.abs().min((offset - correction).abs()) > AGREEMENT;
@@ -37,8 +39,9 @@ impl View {
         if self.majority_offset().is_some() { None } else { Some(member) }
     }
 
-    /// Returns the clock offset on which a majority of all members agree, if there is one. A member that is down has no
-    /// vote, because its successor may run on the same wrong clock and would vote a second time.
+    /// Returns the offset from this node's clock to the time on which a majority of all members agree, or `None`
+    /// without a majority. A member that is down has no vote: its replacement may run on the same wrong clock, which
+    /// would then count twice.
     fn majority_offset(&self) -> Option<TimeDelta> {
         let mut offsets: Vec<TimeDelta> = self.live().filter_map(offset_of).collect();
         offsets.sort_unstable();
@@ -68,8 +71,8 @@ fn offset_of(member: &Member) -> Option<TimeDelta> {
     if member.is_self { Some(TimeDelta::zero()) } else { member.clock_offset }
 }
 
-/// Whether a peer's clock `offset` confirms `correction`: the peer agrees with the corrected time, and is closer to it
-/// than to this node's raw clock.
+/// Whether a peer's clock supports adding `correction` to this node's clock. `offset` is the peer's clock minus this
+/// node's. The peer must agree with the corrected time, and be closer to it than to the uncorrected time.
 fn confirms(offset: TimeDelta, correction: TimeDelta) -> bool {
     correction.abs() >= CLOCK_ERROR && (offset - correction).abs() < AGREEMENT.min(offset.abs())
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::identity::Identity;
 
-/// The maximum size of a message. A frame of records stays far below it.
+/// The maximum size of a message between nodes. Even a message that carries a batch of records stays far below it.
 pub(super) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// The maximum number of trailing fields that a message of an earlier version may lack.
 const MISSING_FIELDS_MAX: usize = 16;
@@ -40,7 +40,8 @@ pub(crate) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, Co
     }
 }
 
-/// Like [`decode`], but accepts an older message that lacks trailing fields.
+/// Decodes a message from `bytes`. Unlike [`decode`], it accepts a message from an older release that lacks trailing
+/// fields, and reads them as zero, false or empty.
 pub(super) fn decode_any<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, CodecError> {
     match bincode::serde::decode_from_slice(bytes, config::<MESSAGE_BYTES_MAX>()) {
         Ok((message, _)) => Ok(message),
@@ -112,7 +113,8 @@ impl SwimCodec {
         Self::read(bytes)
     }
 
-    /// Encodes a packet that has only `header` and no piggybacked updates. Returns `None` if the header is too large.
+    /// Encodes a SWIM packet that has only `header` and no piggybacked updates. Returns `None` if the header is too
+    /// large.
     pub fn bare(header: &Header<Identity>) -> Option<Vec<u8>> {
         let mut packet = Vec::with_capacity(128);
         Self::write(header, &mut packet).ok()?;
@@ -120,7 +122,7 @@ impl SwimCodec {
         Some(packet)
     }
 
-    /// Returns the header of `packet`, or `None` if the packet is malformed or has piggybacked updates.
+    /// Returns the header of the SWIM packet `packet`, or `None` if the packet is malformed or has piggybacked updates.
     pub fn bare_header(packet: &[u8]) -> Option<Header<Identity>> {
         let mut rest = packet;
         let header = Self::read(&mut rest).ok()?;

@@ -17,15 +17,16 @@ use super::{
     wire::{Ack, Delta},
 };
 
-/// The time after which an unacknowledged delta is sent again over TCP.
+/// The time after which a changed record (delta) that a peer has not acknowledged is sent again over TCP.
 pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
-/// The time after which an unacknowledged TCP batch of deltas is sent again.
+/// The time after which a TCP batch of changed records (deltas) is sent again if the peer has not acknowledged it.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) const BATCH_BYTES_MAX: usize = 256 << 10;
 const LOG_DELTAS_MAX: usize = 20_000;
 const LOG_BYTES_MAX: usize = 32 << 20;
 const ACK_WORDS_MAX: usize = 16;
-/// The maximum number of out-of-order sequence numbers that are tracked for one peer or origin.
+/// The maximum number of sequence numbers that are remembered per peer for changed records that were received or
+/// acknowledged out of order.
 const WINDOW_MAX: usize = 8192;
 const ORIGINS_MAX: usize = 1024;
 
@@ -35,7 +36,7 @@ pub(super) struct Log {
     origin: u64,
     newest: u64,
     pending: BTreeMap<u64, (Delta, Instant)>,
-    /// The sequence number of the pending delta for each record kind and key.
+    /// Finds the sequence number of a record's unacknowledged change, by the record's kind and the hash of its key.
     by_key: BTreeMap<(Kind, u64), u64>,
     bytes: usize,
 }
@@ -45,8 +46,8 @@ impl Log {
         Log { origin, newest: 0, pending: BTreeMap::new(), by_key: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Stores a record as a new delta with the next sequence number, replacing an older delta for the same key. Returns
-    /// the delta, and whether the log overflowed and evicted its oldest deltas.
+    /// Stores a changed record as a numbered *delta* that awaits the peers' acknowledgements, replacing an older delta
+    /// for the same key. Returns the delta, and whether the log overflowed and evicted its oldest deltas.
     pub fn add(&mut self, kind: Kind, key: u64, version: u64, record: Bytes, now: Instant) -> (Delta, bool) {
         self.newest += 1;
         let delta = Delta { origin: self.origin, number: self.newest, kind, key, version, record: Blob(record) };
@@ -83,12 +84,13 @@ impl Log {
         self.pending.is_empty()
     }
 
-    /// Returns the number of pending deltas that are missing from one peer's acknowledgements `acked`.
+    /// Returns how many of this node's changed records one peer has yet to acknowledge. `acked` holds that peer's
+    /// acknowledgements.
     pub fn lag(&self, acked: &Acked) -> usize {
         self.pending.keys().filter(|number| !acked.has(**number)).count()
     }
 
-    /// Drops the deltas that all `members` have acknowledged.
+    /// Drops the changed records that every peer has acknowledged. `members` yields each peer's acknowledgements.
     pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Acked> + Clone) {
         let done: Vec<u64> =
             self.pending.keys().copied().filter(|number| members.clone().all(|acked| acked.has(*number))).collect();
@@ -97,11 +99,11 @@ impl Log {
         }
     }
 
-    /// Returns the next batch of deltas for one peer, with the lowest sequence number that the peer has not
-    /// acknowledged, and marks the batch as in flight in `acked`. Returns `None` if there is nothing to send.
+    /// Returns the lowest sequence number that one peer has not acknowledged, and the next batch of changed records for
+    /// it, or `None` if there is nothing to send. `acked` holds the peer's acknowledgements, and notes the batch as
+    /// sent.
     ///
-    /// With `all`, any delta that is not in flight is included. Otherwise only those whose acknowledgement is overdue
-    /// are.
+    /// Records that are in flight are left out. Unless `all` is set, so are those whose acknowledgement is not overdue.
     pub fn batch(&self, acked: &mut Acked, all: bool, now: Instant) -> Option<(u64, Vec<Delta>)> {
         if acked.sent_at.is_some_and(|at| now.saturating_duration_since(at) > BATCH_TIMEOUT) {
             acked.forget_sent();
@@ -128,12 +130,13 @@ impl Log {
     }
 }
 
-/// The sequence numbers of this node's deltas that one peer has acknowledged.
+/// Which of this node's changed records one peer has acknowledged, by their sequence numbers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Acked {
     upto: u64,
     beyond: BTreeSet<u64>,
-    /// The highest sequence number that is in flight to the peer over TCP.
+    /// The highest sequence number among the changed records that were sent to the peer over TCP, or 0 to allow
+    /// resending.
     sent_upto: u64,
     sent_at: Option<Instant>,
 }
@@ -143,7 +146,7 @@ impl Acked {
         number <= self.upto || self.beyond.contains(&number)
     }
 
-    /// Marks all sequence numbers up to `upto` as acknowledged.
+    /// Records that the peer has acknowledged all of this node's changed records up to the sequence number `upto`.
     pub fn raise(&mut self, upto: u64) {
         self.upto = self.upto.max(upto);
         let upto = self.upto;
@@ -167,14 +170,15 @@ impl Acked {
         }
     }
 
-    /// Makes the deltas in flight eligible for resending.
+    /// Forgets which changed records are in flight to the peer over TCP, so that they can be sent again.
     pub fn forget_sent(&mut self) {
         self.sent_upto = 0;
         self.sent_at = None;
     }
 }
 
-/// The sequence numbers of the deltas that this node has received, for each process that originated them.
+/// The sequence numbers of the changed records (deltas) that this node has received, for each process that made
+/// changes.
 #[derive(Debug, Default)]
 pub(super) struct Received {
     origins: BTreeMap<u64, Window>,
@@ -203,7 +207,8 @@ impl Received {
         window
     }
 
-    /// Marks the delta `number` of `origin` as received. Returns whether it is new.
+    /// Marks the changed record with the sequence number `number` from the process `origin` as received. Returns
+    /// whether it is new.
     pub fn insert(&mut self, origin: u64, number: u64) -> bool {
         let window = self.window(origin);
         if number <= window.upto || !window.beyond.insert(number) {
@@ -222,7 +227,7 @@ impl Received {
         true
     }
 
-    /// Marks all sequence numbers of `origin` up to `upto` as received.
+    /// Marks all changed records from the process `origin` as received, up to the sequence number `upto`.
     pub fn raise(&mut self, origin: u64, upto: u64) {
         let window = self.window(origin);
         if upto > window.upto {

@@ -13,43 +13,46 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::base::shrink::shrink;
 
-/// The feature bit in a handshake by which a node says that it supports every [`Scope`].
+/// The feature bit in a handshake by which a node says that it can compute digests of its state in every [`Scope`].
 pub(super) const FEATURE_SCOPES: u64 = 4;
 
 const BUCKETS_MAX: usize = 4096;
-/// The number of outdated entries that the recheck queue may hold, beyond one per record, before it is rebuilt.
+/// How many outdated entries the queue of times for rehashing records may hold before it is rebuilt. This is in
+/// addition to one entry per record.
 const STALE_RECHECKS_MAX: usize = 1024;
 
 /// A compact summary of all records of one kind. By comparing their digests, two nodes find the records that differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
     count: u64,
-    /// The sum of the records' hashes in each bucket. The number of buckets is a power of two, or zero.
+    /// For each bucket, the sum of the hashes of the records whose keys fall into it. The number of buckets is a power
+    /// of two, or zero.
     sums: Vec<u64>,
 }
 
 /// How much of each record a digest covers. Only digests of the same scope are comparable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// Covers only the data that no node garbage-collects on its own schedule. Periodic comparisons use this scope, so
-    /// it is cheap to compute, and equal on all nodes once they are in sync.
+    /// The digest leaves out data that each node garbage-collects on its own schedule, so it is equal on all nodes once
+    /// they are in sync. It is cheap to compute, and serves the periodic comparisons of state.
     Core,
-    /// Covers the data that a peer would keep if it received it. State exchanges use this scope. Computing it may take
-    /// a pass over all records.
+    /// The digest covers the data that a peer would store, and not discard, on receiving it. It serves full state
+    /// exchanges, and computing it may take a pass over all records.
     Kept,
-    /// Covers all data. Releases up to 0.4.0 support no other scope.
+    /// The digest covers all data of every record. Releases up to 0.4.0 can compute no other digest.
     Whole,
 }
 
 impl Scope {
-    /// Returns the scope to use with a peer that has the feature bits `features`: this one if the peer supports scopes,
-    /// otherwise [`Scope::Whole`].
+    /// Returns the digest scope to use with a peer whose handshake has the feature bits `features`: `self` if the peer
+    /// supports all scopes, otherwise [`Scope::Whole`].
     pub(super) fn with_peer(self, features: u64) -> Scope {
         if features & FEATURE_SCOPES == 0 { Scope::Whole } else { self }
     }
 }
 
-/// The short form of a digest that periodic comparisons send: the number of records and the sum of all buckets.
+/// The short form of a digest, which nodes send periodically to check that their states match: the number of records
+/// and the sum of all their hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Root {
     count: u64,
@@ -94,7 +97,8 @@ impl Digest {
         item(count, sum)
     }
 
-    /// Returns a predicate on key hashes: whether that record must be sent to the node whose digest is `theirs`.
+    /// Compares this digest with a peer's digest `theirs`. Returns a function that takes the hash of a record's key,
+    /// and says whether that record may differ and so must be sent to the peer.
     pub fn differs_from(&self, theirs: &Digest) -> impl Fn(u64) -> bool + use<> {
         let buckets = self.sums.len().min(theirs.sums.len());
         let own = fold(&self.sums, buckets);
@@ -108,7 +112,8 @@ impl Digest {
         Root { count: self.count, sum: self.sums.iter().fold(0, |all, sum| all.wrapping_add(*sum)) }
     }
 
-    /// Whether the number of buckets is valid. A digest from a peer must pass this check before it is used.
+    /// Whether the digest has a valid number of hash buckets. A digest from a peer must pass this check before it is
+    /// used.
     pub(super) fn is_valid(&self) -> bool {
         self.sums.is_empty() || (self.sums.len().is_power_of_two() && self.sums.len() <= BUCKETS_MAX)
     }
@@ -118,7 +123,8 @@ impl Digest {
 /// when it expires, so each record can have a time at which it must be rechecked.
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// The sum of the records' hashes in each bucket. It is allocated when the first record is added.
+    /// For each bucket, the sum of the hashes of the records whose keys fall into it. It is empty until the first
+    /// record is added.
     sums: Vec<u64>,
     counted: usize,
     items: HashMap<u64, Item>,
@@ -127,14 +133,15 @@ pub struct Tally {
 
 #[derive(Clone, Copy, Debug)]
 struct Item {
-    /// The hash of the record, or `None` if the key is tracked but left out of the digest.
+    /// The hash of the record's content, or `None` if the record currently does not count towards the digest.
     record: Option<u64>,
     recheck_at: i64,
 }
 
 impl Tally {
-    /// Inserts or updates the hash `record` for `key`. With `None`, the key is tracked but left out of the digest.
-    /// `recheck_at` is in milliseconds, on the clock that is passed to [`Tally::take_due`].
+    /// Sets the content hash `record` of the record whose key hashes to `key`. With `None`, the record is remembered
+    /// but does not count towards the digest. `recheck_at` is when the hash must be computed again, in milliseconds on
+    /// the clock that is passed to [`Tally::take_due`].
     pub fn put(&mut self, key: u64, record: Option<u64>, recheck_at: i64) {
         let before = self.items.insert(key, Item { record, recheck_at });
         self.count(key, before.and_then(|item| item.record), record);
@@ -154,8 +161,8 @@ impl Tally {
         }
     }
 
-    /// Returns the keys whose recheck time has come. Each key is returned once, and the caller must update or remove
-    /// it.
+    /// Returns the keys of the records whose hash must be computed again by `now`, for example because they have
+    /// expired. Each key is returned once, and the caller must update or remove it.
     pub fn take_due(&mut self, now: i64) -> Vec<u64> {
         let mut due = Vec::new();
         while let Some(Reverse((at, key))) = self.rechecks.peek().copied()
@@ -210,8 +217,8 @@ impl Tally {
         }
     }
 
-    /// Rebuilds the recheck queue if it has too many outdated entries. Every change of a recheck time leaves one
-    /// behind.
+    /// Rebuilds the queue of times for rehashing records if it has too many outdated entries. Each change of a record's
+    /// time leaves its old entry in the queue.
     fn sweep(&mut self) {
         if self.rechecks.len() > 2 * self.items.len() + STALE_RECHECKS_MAX {
             let timed = self.items.iter().filter(|(_, item)| item.recheck_at != i64::MAX);

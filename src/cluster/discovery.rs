@@ -10,7 +10,7 @@ use std::{
 use super::{ClusterError, HostLookup, ResolvedAddress};
 use crate::base::host_port::{HostPort, is_no_such_host};
 
-/// The maximum number of addresses that are used of one host name.
+/// The maximum number of addresses that are taken from the DNS answer for one host name.
 const ADDRESSES_MAX: usize = 256;
 const VANISHED_MAX: usize = 4 * ADDRESSES_MAX;
 
@@ -20,7 +20,7 @@ pub(super) struct Discovery {
     /// The addresses that DNS has stopped returning, oldest first.
     vanished: VecDeque<SocketAddr>,
     /// The addresses that `--cluster.peer` resolved to before the last restart, on this node or on a peer, oldest
-    /// first. An address is removed as soon as a live member is seen there.
+    /// first. They serve to recognize peers that were removed. An address is dropped once a live member is seen there.
     former: VecDeque<SocketAddr>,
 }
 
@@ -94,8 +94,8 @@ impl Discovery {
         names.flat_map(|peer| peer.addresses.iter().map(|address| (peer.host.as_str(), *address)))
     }
 
-    /// Gives the host name at `index` the addresses that it had in the previous run, which are in `before`. Does
-    /// nothing if a lookup of that name has already finished.
+    /// Assigns the addresses saved by the previous run (`before`) to the `--cluster.peer` host name at `index`, to use
+    /// until DNS answers. Does nothing if a lookup of that name has already finished.
     pub fn fall_back(&mut self, index: usize, before: &[ResolvedAddress]) {
         let Some(peer) = self.peers.get_mut(index).filter(|peer| peer.status == LookupStatus::Pending) else { return };
         let own = before.iter().filter(|previous| previous.host == peer.host && previous.address.port() == peer.port);
@@ -127,7 +127,8 @@ impl Discovery {
         is_first_error
     }
 
-    /// Remembers which of the addresses `before`, the previous result of a lookup, no configured peer has any more.
+    /// Remembers the addresses that have vanished from DNS: those in `before`, the previous result of a lookup, that no
+    /// `--cluster.peer` resolves to any more.
     fn note_vanished(&mut self, before: BTreeSet<SocketAddr>) {
         self.vanished.extend(before);
         let listed = self.addresses();
@@ -154,8 +155,8 @@ impl Discovery {
         }
     }
 
-    /// Removes the addresses that have a live member from the list of former addresses. Such a member was taken out of
-    /// the flags but not replaced. If it becomes unreachable later, it may only be behind a partition.
+    /// Stops treating an address as removed from `--cluster.peer` if a live member is there. That member still runs, so
+    /// if it becomes unreachable later, it may only be behind a partition.
     pub fn forget_former(&mut self, has_live_member: impl Fn(SocketAddr) -> bool) {
         self.former.retain(|address| !has_live_member(*address));
     }
@@ -166,8 +167,8 @@ impl Discovery {
         self.former.contains(&address) && self.is_answered() && !is_listed()
     }
 
-    /// Whether `--cluster.peer` once resolved to `address`, on this node or on a peer, and this node's flags no longer
-    /// do.
+    /// Whether `address` has vanished from the configured peers: `--cluster.peer` once resolved to it, on this node or
+    /// on a peer, but does not on this node now.
     pub fn has_vanished(&self, address: SocketAddr) -> bool {
         self.vanished.contains(&address) || self.is_dropped(address)
     }

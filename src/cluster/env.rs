@@ -24,7 +24,7 @@ use crate::base::{clock::Clock, random::Random};
 const EVENTS_MAX: usize = 1024;
 const HANDLERS_MAX: usize = 256;
 
-/// A node's configuration and dependencies.
+/// The configuration and dependencies that all cluster tasks of a node share, such as the network, clock and metrics.
 pub(super) struct Env {
     pub config: ClusterConfig,
     pub network: Arc<dyn Network>,
@@ -39,7 +39,7 @@ pub(super) struct Env {
     pub instance: u64,
     pub started: Instant,
     pub rejected_traffic: RejectedTrafficLog,
-    /// Limits the number of peers' questions and state comparisons that are being answered at once.
+    /// Limits how many requests from peers, state comparisons included, are being answered at once.
     pub handlers: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
     shared: Mutex<Shared>,
@@ -53,13 +53,14 @@ pub(super) struct Shared {
     /// The sequence number of this node's newest delta (changed record).
     pub newest: u64,
     pub phase: Phase,
-    /// The address and, if known, the process instance of each live peer, by name.
+    /// The address of each live peer by name, and the random id of its process if known. Used to detect name conflicts.
     pub names: BTreeMap<Arc<str>, (SocketAddr, Option<u64>)>,
     /// Whether this node accepts connections as a member. It does not while it is leaving or has lost a name conflict.
     pub open: bool,
     /// Whether this node is a seed: its `--cluster.peer` resolves to no other node, so the others have to dial it.
     pub is_seed: bool,
-    /// The addresses that were removed from `--cluster.peer` across the last restart, to send as [`Hello::dropped`].
+    /// The addresses that were removed from `--cluster.peer` across the last restart. Handshakes tell the peers of them
+    /// in [`Hello::dropped`].
     pub dropped: Vec<SocketAddr>,
 }
 
@@ -67,8 +68,8 @@ pub(super) struct Shared {
 #[derive(Debug)]
 pub(super) enum Event {
     Connected(Box<Handshake>),
-    /// A state exchange has succeeded, so the peer has this node's deltas up to the number `newest`. `to` is the dialed
-    /// address, or `None` if the peer dialed.
+    /// A full state exchange with `peer` has succeeded, so it has this node's changes up to the sequence number
+    /// `newest`. `to` is the dialed address, or `None` if the peer dialed.
     Exchanged {
         to: Option<SocketAddr>,
         peer: Box<Hello>,
@@ -108,7 +109,7 @@ pub(super) enum Event {
     Memberlist(StreamEvent),
 }
 
-/// Identifies one process of a peer. A restart keeps the name and changes the instance.
+/// Identifies one process of a peer, by the peer's name and a random `instance` number that changes with each restart.
 #[derive(Clone, Debug)]
 pub(super) struct Process {
     pub name: Arc<str>,
@@ -121,7 +122,7 @@ pub(super) enum ReplyTo {
     Stream(mpsc::Sender<Bytes>),
 }
 
-/// The handler's answer to a peer's question, with the address or stream to send it to.
+/// The finished answer to a peer's request, with the address or stream to send it to.
 #[derive(Debug)]
 pub(super) struct Handled {
     pub from: String,
@@ -130,7 +131,8 @@ pub(super) struct Handled {
     pub reply_to: ReplyTo,
 }
 
-/// The result of a successful handshake.
+/// What a successful handshake has revealed about a peer: its `Hello` message, and its round-trip time and clock offset
+/// if this node dialed.
 #[derive(Debug)]
 pub(super) struct Handshake {
     pub hello: Hello,

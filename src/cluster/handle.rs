@@ -1,4 +1,5 @@
-//! The handle to a running cluster.
+//! [`Cluster`], through which the rest of the program starts and stops its cluster node, lists the members, and sends
+//! changes and requests to peers.
 
 use std::{
     collections::BTreeSet,
@@ -152,7 +153,7 @@ impl Cluster {
         self.0.address
     }
 
-    /// Returns the latest snapshot of the cluster.
+    /// Returns the latest snapshot of the cluster's members and their status, as this node sees them.
     #[must_use]
     pub fn view(&self) -> Arc<View> {
         self.0.view.load_full()
@@ -252,7 +253,7 @@ impl Cluster {
         ended.recv().await;
     }
 
-    /// Sends `payload` to all live peers as a notice, which gets no answer.
+    /// Sends `payload` to all live peers as a one-way message. `notice` says whether the message may be lost.
     pub fn announce(&self, payload: Bytes, notice: Notice) {
         self.command(Command::Announce(payload, notice));
     }

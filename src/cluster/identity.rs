@@ -8,8 +8,8 @@ use std::{fmt, net::SocketAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-/// The maximum amount by which one renewal raises the generation. It equals about an hour, since generations start from
-/// Unix milliseconds.
+/// The maximum amount by which a node that was declared down raises its generation, the number that marks its newest
+/// identity. It equals about an hour, since generations start from Unix milliseconds.
 const STEP_MAX: u64 = 1 << 22;
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -17,8 +17,8 @@ pub(super) struct Identity {
     pub name: Arc<str>,
     pub address: SocketAddr,
     pub generation: u64,
-    /// The amount by which the next renewal raises the generation. It doubles each time, so that a node catches up in a
-    /// few rounds if its peers remember a much higher generation.
+    /// How much the node raises its generation (the version of its identity) when it is next declared down. The step
+    /// doubles each time, so that the node soon overtakes a much higher generation that its peers remember.
     #[serde(skip, default = "first_step")]
     step: u64,
 }

@@ -59,8 +59,8 @@ pub struct ClusterMetrics {
     pub peer_lag: IntGaugeVec,
     pub peer_clock_offset_seconds: GaugeVec,
     pub clock_correction_seconds: Gauge,
-    /// The peers' clock offsets in milliseconds. This metric and the next are kept because they were released before
-    /// their equivalents in seconds.
+    /// The peers' clock offsets in milliseconds. It duplicates the metric in seconds, and is kept because earlier
+    /// releases had it. The same goes for `clock_correction_milliseconds`.
     pub peer_clock_offset_milliseconds: IntGaugeVec,
     pub clock_correction_milliseconds: IntGauge,
     pub alertmanagers: IntGauge,
@@ -105,7 +105,8 @@ impl TlsMetrics {
     }
 }
 
-/// Alertmanager's values of the `msg_type` label.
+/// The value of the metrics' `msg_type` label for a full state exchange, as in Alertmanager. `UPDATE` is the value for
+/// single changes.
 pub(super) const FULL_STATE: &str = "full_state";
 pub(super) const UPDATE: &str = "update";
 const LIMITS: [&str; 9] = [
@@ -150,7 +151,8 @@ impl MetricFactory<'_> {
 }
 
 impl ClusterMetrics {
-    /// Creates the labelled series that dashboards expect from the start.
+    /// Creates the labelled series that dashboards expect from the start, for this node's `name` and for each kind of
+    /// record in `state`.
     pub(super) fn create_series(&self, name: &str, state: &dyn super::State) {
         self.peer_info.with_label_values(&[name]).set(1);
         self.alive_messages_total.with_label_values(&[name]);

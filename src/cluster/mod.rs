@@ -63,11 +63,11 @@ use crate::base::{clock::Clock, host_port::HostPort, random::Random};
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
 
-/// The maximum length of a node's name, in bytes. Longer names would leave no room for deltas in a packet.
+/// The maximum length of a node's name, in bytes. Longer names would leave no room for gossiped records in a packet.
 pub const NAME_LENGTH_MAX: usize = 128;
 
-/// The maximum size of a record that is sent to peers. Together with the other records in its frame, such a record
-/// stays below the maximum size of a message.
+/// The maximum size of a record that is sent to peers. It is low enough that a message with such a record and a batch
+/// of others stays within the size limit for messages.
 pub const RECORD_BYTES_MAX: usize = 8 << 20;
 
 /// An iterator over the encoded records that a peer lacks. It encodes them one by one, because together they may be as
@@ -80,14 +80,15 @@ pub trait State: Send + Sync + 'static {
     fn kinds(&self) -> Vec<Kind>;
     /// Returns the name of `kind` in metrics. The kinds named `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
-    /// Returns the digest of all records of `kind`.
+    /// Returns a digest (hash summary) of all records of `kind`, for comparison with a peer's. `scope` selects which
+    /// data of each record is hashed.
     fn digest(&self, kind: Kind, scope: Scope) -> Digest;
     /// Returns the encoded records that a peer with the digest `theirs` may lack.
     fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest) -> Missing<'_>;
     /// Merges an encoded record. `from` is the name of the peer that sent it, or empty if that is unknown.
     fn merge(&self, kind: Kind, record: &[u8], from: &str) -> Merge;
-    /// Converts `record` to the form that is sent to Alertmanagers. Merging the result back into the full record must
-    /// change nothing.
+    /// Converts `record` to the form that is sent to Alertmanagers. If that form comes back and is merged, it must not
+    /// change the stored record.
     fn for_alertmanager(&self, _kind: Kind, record: Bytes) -> Bytes {
         record
     }
@@ -132,10 +133,11 @@ pub enum Notice {
 /// the order of the variants is part of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum ReadReason {
-    /// No Alertmanager has an earlier position than this node. These reads rarely find anything new, so they are
-    /// limited to a small bandwidth.
+    /// This is a precaution, since no Alertmanager has an earlier peer position than this node. Such reads of an
+    /// Alertmanager's state rarely find anything new, so they are limited to a small bandwidth.
     Routine,
-    /// An Alertmanager should have notified by now, so the gossip of its log entry may have been lost.
+    /// This node is about to notify in place of an Alertmanager that should have done so by now. It reads that
+    /// Alertmanager's state first, in case only the gossip of the log entry was lost.
     Takeover,
 }
 
@@ -173,7 +175,8 @@ pub struct ClusterConfig {
     pub keys: Vec<SecretKey>,
     /// The TLS configuration. If it is set, all traffic goes over TLS and UDP is not used.
     pub tls: Option<ClusterTls>,
-    /// The highest generation that an earlier run saved with `save_generation`, or 0 if none was saved.
+    /// The highest generation (version number of this node's identity) that an earlier run saved with
+    /// `save_generation`, or 0 if none was saved.
     pub generation: u64,
     pub save_generation: SaveGeneration,
     pub peers_resolve_timeout: Duration,
@@ -273,7 +276,8 @@ pub struct Member {
     pub udp: Option<bool>,
     /// Whether the member's TCP port answers, or `None` if it has not been tried yet.
     pub tcp: Option<bool>,
-    /// The latest round-trip time over UDP. `tcp_took` is the same for TCP.
+    /// The latest round-trip time to the member over UDP, or `None` if none was measured. `tcp_took` is the same for
+    /// TCP.
     pub udp_took: Option<Duration>,
     pub tcp_took: Option<Duration>,
     /// The number of this node's changed records that the member has not acknowledged yet.
@@ -283,7 +287,8 @@ pub struct Member {
 }
 
 impl Member {
-    /// Returns a live, settled peer without any measurements.
+    /// Returns a live peer that has caught up with the cluster's state. Its round-trip times and clock offset are
+    /// unknown.
     #[must_use]
     pub fn new(name: String, address: SocketAddr) -> Self {
         Member {
@@ -316,8 +321,8 @@ impl Member {
 pub struct View {
     /// The Carillon nodes, this one included.
     pub members: Vec<Member>,
-    /// The members that run Alertmanager. They share silences and the notification log, but no alerts, and they answer
-    /// no questions.
+    /// The members that run Alertmanager. They share silences and the notification log, but no alerts, and do not
+    /// answer Carillon's requests between nodes.
     pub alertmanagers: Vec<Member>,
     /// The names of Alertmanagers that have just left, or whose address now belongs to a member of another name. The
     /// remaining Alertmanagers may still count them when they compute their positions.
@@ -342,7 +347,8 @@ pub struct View {
     pub expects_peers: bool,
     /// Whether this node accepts only traffic that is encrypted with `--cluster.secret-file`.
     pub is_sealed: bool,
-    /// The [`View::clock_correction`] of the previous view.
+    /// The offset that the previous snapshot of the cluster said to add to this node's wall clock.
+    /// [`View::clock_correction`] may keep it while no majority agrees on the time.
     pub last_correction: TimeDelta,
 }
 
@@ -351,7 +357,7 @@ pub struct View {
 pub struct ResolvedAddress {
     pub host: String,
     pub address: SocketAddr,
-    /// The name of the node that answered at the address. Empty if the flag is an IP address and not a host name.
+    /// The name of the node that answered at the address. Empty if the `--cluster.peer` value is an IP address.
     pub name: String,
 }
 
@@ -393,8 +399,8 @@ impl View {
         self.members.iter().filter(|member| member.is_live())
     }
 
-    /// Returns the Carillon nodes that have a position in the order of notifying: this node and the live, settled
-    /// peers. A peer that is still starting is left out, so that nobody waits for it.
+    /// Returns the Carillon nodes that have a position in the order of notifying: this node, and the live peers that
+    /// have caught up with the cluster's state. A peer that is still starting is left out, so that nobody waits for it.
     pub fn ready(&self) -> impl Iterator<Item = &Member> {
         self.live().filter(|member| member.settled || member.is_self)
     }

@@ -18,8 +18,8 @@ use super::{
 
 /// The maximum number of peers in the table. It only bounds memory, and is far above the size of any real cluster.
 const PEERS_MAX: usize = 2048;
-/// How long a fallback lasts after UDP to a peer has failed. There are two fallbacks: sending datagrams over TCP too,
-/// and sending probes uncompressed.
+/// How long this node works around a failure of UDP to a peer. It does so in two ways: by sending the datagrams'
+/// messages over TCP too, and by sending SWIM probes uncompressed.
 const FALLBACK: Duration = Duration::from_secs(30);
 /// How long UDP from a peer counts as working after its last datagram.
 const UDP_FRESH: Duration = Duration::from_secs(3);
@@ -138,15 +138,16 @@ impl Peer {
         self.phase.is_some_and(Phase::is_settled)
     }
 
-    /// Records the peer's settling phase. Only the highest phase is kept, since messages can be reordered. Returns
-    /// whether the peer has changed between settled and unsettled.
+    /// Records the counter `phase`, by which the peer says whether it has caught up with the cluster's state. Only the
+    /// highest value is kept, since messages can be reordered. Returns whether the peer's status has changed.
     pub fn on_phase(&mut self, phase: Phase) -> bool {
         let was_settled = self.is_settled();
         self.phase = self.phase.max(Some(phase));
         self.is_settled() != was_settled
     }
 
-    /// Records a successful state exchange, after which the peer has this node's deltas up to the number `newest`.
+    /// Records a successful state exchange, after which the peer has this node's changes up to the sequence number
+    /// `newest`.
     pub fn on_exchanged(&mut self, newest: u64, now: Instant) {
         self.needs_exchange = false;
         self.exchanged_at = Some(now);
@@ -238,8 +239,9 @@ impl Peer {
         }
     }
 
-    /// Builds the peer's entry in the view. UDP counts as broken after `udp_timeout` without a datagram. `udp_timeout`
-    /// is `None` if this node has no UDP socket.
+    /// Describes this peer as a [`Member`] for the snapshot of the cluster. `lag` is the number of changes that it has
+    /// not acknowledged. UDP counts as broken after `udp_timeout` without a datagram. That is `None` if this node has
+    /// no UDP socket.
     pub fn member(&self, state: MemberState, lag: usize, udp_timeout: Option<Duration>, now: Instant) -> Member {
         let age = |at: Instant| now.saturating_duration_since(at);
         let is_recent = |at: Option<Instant>| at.zip(udp_timeout).is_some_and(|(at, timeout)| age(at) <= timeout);
@@ -393,11 +395,11 @@ impl Peers {
         self.replace_at_own_address(None, now);
     }
 
-    /// Marks peers as left that are down, advertise an address that leads to this node, and have been replaced.
+    /// Marks as left the down peers that have been replaced, among those whose advertised address leads to this node.
     ///
-    /// A peer that has a second address is replaced once another node answers there. `answered` holds an address that
-    /// was just dialed and the name of the node that answered. A peer without a second address was replaced by this
-    /// node, unless all live peers advertise this node's address too, so that it identifies nobody.
+    /// If such a peer has a second address, it is replaced once another node answers there. `answered` holds an address
+    /// that was just dialed and the name of the node that answered. A peer without a second address counts as replaced
+    /// by this node, unless every live peer advertises this node's address too.
     fn replace_at_own_address(&mut self, answered: Option<(SocketAddr, &str)>, now: Instant) {
         let are_distinct = self.live().any(|peer| !peer.route.leads_here());
         for peer in self.by_name.values_mut().filter(|peer| peer.route.leads_here()) {
@@ -438,8 +440,8 @@ impl Peers {
         true
     }
 
-    /// Records that a process answers as `name` at `address`, and marks each peer as left that is down and had that
-    /// name or address. Such a peer will not come back, so "resolved" notifications must not wait for it.
+    /// Records that a process answers as `name` at `address`. A peer that is down and had that name or address is
+    /// marked as left: it has been replaced and will not come back, so "resolved" notifications must not wait for it.
     pub fn on_replaced(&mut self, name: &str, address: SocketAddr, now: Instant) {
         for peer in self.by_name.values_mut().filter(|peer| matches!(peer.status, Status::Down(_))) {
             // An address that this node advertises too, such as a misconfigured 127.0.0.1, does not identify a peer.
@@ -533,7 +535,8 @@ impl Peers {
         members.into_iter().map(dated).collect()
     }
 
-    /// Removes the peers that have been down or gone for their whole retention time, and returns their names.
+    /// Removes the peers that have been down or gone for `timeout`, and returns their names. A peer whose address is no
+    /// longer configured is removed sooner.
     pub fn expire(&mut self, discovery: &Discovery, timeout: Duration, now: Instant) -> Vec<Arc<str>> {
         let mut expired = Vec::new();
         self.by_name.retain(|name, peer| {

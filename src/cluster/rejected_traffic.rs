@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The minimum time between two warnings with the same explanation. A misconfigured node retries forever, and would
-/// otherwise flood the log.
+/// The minimum time between two warnings about traffic that is rejected for the same reason. A misconfigured node
+/// retries forever, and would otherwise flood the log.
 const AGAIN_AFTER: Duration = Duration::from_hours(1);
 
 /// Logs warnings about traffic that is rejected as not from this cluster. It remembers when each explanation was last

@@ -11,9 +11,10 @@ pub(super) struct Route {
     advertised: SocketAddr,
     /// Whether the peer's advertised address leads to this node instead of the peer.
     leads_here: bool,
-    /// Another address at which the peer has answered.
+    /// An address, other than its advertised one, at which the peer has answered.
     alias: Option<SocketAddr>,
-    /// Whether to dial `alias` first, because the last failure was at the advertised address.
+    /// Whether to dial the peer's second address (`alias`) first, because the last failure was at its advertised
+    /// address.
     prefers_alias: bool,
     /// The source address of the peer's datagrams. If the peer has no usable address, datagrams are sent there, and
     /// other messages go into `stream`, which the peer opened.

@@ -11,19 +11,19 @@ use tokio::time::Instant;
 
 use crate::base::durations::SEARCH_MAX;
 
-/// How long to wait for unreachable peers, which may be starting too.
+/// How long a node that is catching up with its peers' state waits for unreachable peers, which may be starting too.
 const GRACE: Duration = Duration::from_secs(5);
 /// The number of failed attempts after which a peer counts as unreachable.
 const ATTEMPTS: u32 = 2;
 
-/// Tracks the state exchanges that a node needs before it counts as settled and may notify.
+/// Decides when a node has caught up with its peers' state (*settled*) and may notify, by tracking its state exchanges.
 #[derive(Debug)]
 pub(super) struct Settle {
     since: Instant,
-    /// When the wait for the peers began. A pause while the node is unsettled does not reset it, so that a node that is
-    /// paused repeatedly still settles.
+    /// When the node began to wait for its peers' state. A pause of the process during the wait does not reset it, so
+    /// that a node that is paused repeatedly still stops waiting.
     waits_since: Instant,
-    /// The maximum time to wait before settling, from `--cluster.settle-timeout`.
+    /// The maximum time to wait for the peers' state, from `--cluster.settle-timeout`.
     limit: Duration,
     /// The maximum time to wait for the peers' host names to resolve.
     resolve_limit: Duration,
@@ -36,7 +36,7 @@ pub(super) struct Settle {
 pub(super) enum Settled {
     /// State was exchanged with all peers. The value is their number.
     With(usize),
-    /// The node settled without reaching the peers at these addresses.
+    /// The node stopped waiting for its peers' state without having reached the peers at these addresses.
     Without(Vec<SocketAddr>),
 }
 
@@ -57,12 +57,12 @@ impl Settle {
         self.settled
     }
 
-    /// Returns when the node started, or when it last had to begin settling again.
+    /// Returns when the node last began to catch up with its peers' state: at its start, or for example after a pause.
     pub fn since(&self) -> Instant {
         self.since
     }
 
-    /// Makes the node unsettled, and forgets which peers it has exchanged state with.
+    /// Makes the node catch up with its peers' state again, and forgets which peers it has exchanged state with.
     pub fn start_over(&mut self, now: Instant) {
         if self.settled {
             self.waits_since = now;
@@ -86,12 +86,13 @@ impl Settle {
         }
     }
 
-    /// Whether an exchange with each address in `wanted` has succeeded or failed at least once.
+    /// Whether a state exchange with each address in `wanted` has been tried, successfully or not.
     pub fn has_tried(&self, wanted: &BTreeSet<SocketAddr>) -> bool {
         wanted.iter().all(|address| self.exchanged.contains(address) || self.failures.contains_key(address))
     }
 
-    /// Settles the node if it has waited long enough. Returns the outcome at that moment, and `None` before and after.
+    /// Ends the wait for the peers' state (*settles* the node) once it has caught up or waited long enough. Returns the
+    /// outcome on that one call, and `None` on all others.
     ///
     /// `wanted` holds the addresses to exchange state with. `resolved` says whether all host names have resolved, and
     /// `has_peers` whether any peer is configured.
@@ -127,17 +128,18 @@ impl Settle {
     }
 }
 
-/// The search for peers after a start, during which a DNS cache may still return the addresses of deleted pods and so
-/// hide the real peers. The search can last longer than settling.
+/// Tracks how long after its start a node must expect peers that it has not found yet. A DNS cache may still return the
+/// addresses of deleted pods, and so hide the real peers. This search can outlast the wait for the peers' state.
 #[derive(Debug)]
 pub(super) struct Search {
-    /// When the search ends at the latest, or `None` once it is over.
+    /// When the search for peers after the node's start ends at the latest, or `None` once it is over.
     until: Option<Instant>,
     reached: BTreeSet<SocketAddr>,
 }
 
 impl Search {
-    /// Starts the search. `limit` is `--cluster.settle-timeout`, which caps its length.
+    /// Starts the search for peers that stale DNS answers may hide. `limit` is `--cluster.settle-timeout`, which caps
+    /// its length.
     pub fn new(now: Instant, limit: Duration) -> Self {
         Search { until: Some(now + limit.min(SEARCH_MAX)), reached: BTreeSet::new() }
     }
@@ -146,8 +148,8 @@ impl Search {
         self.until
     }
 
-    /// Records a state exchange with `address`, and shortens the search to at most `GRACE` from now. The search does
-    /// not end at once, because the first peer may have started without state too.
+    /// Records a state exchange with `address`, and lets the search for further peers end within `GRACE`. The search
+    /// does not end at once, because the first peer found may have started without state too.
     pub fn exchanged(&mut self, address: SocketAddr, now: Instant) {
         if let Some(until) = &mut self.until {
             *until = (now + GRACE).min(*until);
@@ -155,8 +157,8 @@ impl Search {
         }
     }
 
-    /// Ends the search if all `wanted` peers were reached, if its time is up, or if no configured peer is a host name
-    /// (`has_names` is false). `wanted` and `resolved` are as in [`Settle::check`].
+    /// Ends the search for peers if its time is up, or if no configured peer is a host name (`has_names` is false). It
+    /// also ends once all host names have `resolved` and all addresses in `wanted` were reached.
     pub fn check(&mut self, now: Instant, wanted: &BTreeSet<SocketAddr>, resolved: bool, has_names: bool) {
         let has_found_all = resolved && wanted.is_subset(&self.reached);
         self.until.take_if(|until| !has_names || has_found_all || *until <= now);

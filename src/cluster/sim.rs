@@ -25,12 +25,12 @@ use crate::base::random::Random;
 
 const STREAM_BUFFER_BYTES: usize = 64 << 10;
 const DATAGRAMS_QUEUED_MAX: usize = 4096;
-/// The interval at which blocked traffic checks whether the network passes it again.
+/// The interval at which a simulated connection that is blocked, as by a partition, checks whether it can go on.
 const RETRY: Duration = Duration::from_millis(50);
 /// The interval at which an idle stream checks that the processes at both ends are alive.
 const LIVENESS_CHECK: Duration = Duration::from_secs(1);
-/// Linux's first retransmission timeout for data. The next two constants are its first timeout for a SYN and its
-/// maximum timeout.
+/// Linux's first TCP retransmission timeout for data. `RETRANSMIT_SYN` is its first timeout for a SYN, and
+/// `RETRANSMIT_MAX` its maximum timeout.
 const RETRANSMIT: Duration = Duration::from_millis(200);
 const RETRANSMIT_SYN: Duration = Duration::from_secs(1);
 const RETRANSMIT_MAX: Duration = Duration::from_secs(120);
@@ -235,7 +235,8 @@ impl World {
         self.passes(a, b) && self.passes(b, a)
     }
 
-    /// Draws at random how many of `segments` are lost on the way. During a cut, all are lost.
+    /// Draws at random how many of `segments` TCP segments from `from` to `to` are lost. While traffic between the two
+    /// is blocked, all are lost.
     fn count_lost(&self, from: IpAddr, to: IpAddr, segments: usize) -> usize {
         if !self.passes(from, to) {
             return segments;

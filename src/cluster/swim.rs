@@ -31,11 +31,11 @@ use super::{
 /// fill the memory.
 const MEMBERS_MAX: usize = 2048;
 const TIMERS_MAX: usize = 4 * MEMBERS_MAX;
-/// The number of deltas queued for gossip above which further deltas go in TCP batches. Every node transmits a gossiped
-/// delta ten times, whereas a batch is sent once.
+/// The length of the gossip queue above which further changed records go in TCP batches. Every node transmits a
+/// gossiped record ten times, whereas a batch is sent once.
 pub(super) const GOSSIP_BACKLOG_MAX: usize = 6;
-/// The shortest probe period at which a probe's timer may be late by [`crate::base::clock::Clock::COARSE`], to share a
-/// wake-up with other timers.
+/// The shortest probe period for which the probe timer need not be exact. From this period on, it may fire up to
+/// [`crate::base::clock::Clock::COARSE`] late, to share a wake-up with other timers.
 const COARSE_PERIOD_MIN: Duration = Duration::from_millis(500);
 
 /// An action or a membership event that SWIM hands to the node's task.
@@ -55,7 +55,7 @@ pub(super) enum Output {
     Suspected {
         identity: Identity,
     },
-    /// This node was declared down and has taken a new generation.
+    /// This node was declared down, and rejoins under this new identity, which has a higher generation number.
     Renewed(Identity),
     /// The member `name` answered a probe after the time `took`.
     RoundTrip {
@@ -126,23 +126,23 @@ struct Runtime {
     out: Vec<Output>,
     /// The probe in flight: its target, its number and when it was sent.
     probe: Option<(Identity, u8, Instant)>,
-    /// A ping that foca wants to send: its target, its number and the packet. It is held back until it is known to be
-    /// necessary.
+    /// A ping that the SWIM library foca wants to send: its target, its number and the packet. It is held back to check
+    /// first whether a recent datagram already shows the target to be alive.
     deferred_probe: Option<(Identity, u8, Bytes)>,
 }
 
-/// Deduplicates gossiped deltas and decides whether to forward them.
+/// Receives the changed records that arrive by gossip, drops duplicates, and decides whether to forward the others.
 #[derive(Clone)]
 struct Inbox(Arc<Mutex<InboxState>>);
 
 struct InboxState {
     own: u64,
-    /// Whether received deltas are forwarded, which they are while the gossip queue has room.
+    /// Whether changed records that arrive by gossip are gossiped on. They are while the gossip queue has room.
     forwards: bool,
-    /// The sequence numbers of the deltas received by gossip or TCP.
+    /// The sequence numbers of the changed records that were received by gossip or TCP, to recognize duplicates.
     received: Received,
-    /// The sequence numbers of the deltas received by gossip. They are tracked separately, so that a delta that first
-    /// came over TCP is still forwarded to peers that cannot reach its origin.
+    /// The sequence numbers of the changed records that were received by gossip. They are tracked separately, so that a
+    /// record that first came over TCP is still gossiped on to peers that cannot reach its author.
     gossiped: Received,
     deltas: Vec<Delta>,
 }
@@ -164,8 +164,8 @@ impl Inbox {
     }
 }
 
-/// Identifies a delta in foca's gossip queue. A delta replaces a queued one for the same record, unless that has a
-/// higher version.
+/// Identifies a changed record in the gossip queue of the SWIM library foca. A new change replaces a queued one for the
+/// same record, unless the queued one has a higher version.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DeltaKey {
     kind: Kind,
@@ -318,7 +318,7 @@ impl Swim {
         std::mem::take(&mut self.runtime.out)
     }
 
-    /// Removes and returns the new deltas that gossip has brought since the last call.
+    /// Removes and returns the changed records that gossip has brought since the last call, without duplicates.
     pub fn take_deltas(&mut self) -> Vec<Delta> {
         self.inbox.with(|state| std::mem::take(&mut state.deltas))
     }
@@ -359,8 +359,8 @@ impl Swim {
         Some(header.src)
     }
 
-    /// Fires the indirect-probe timer of an answered probe early. That timer sends nothing now, and firing it early
-    /// saves a wake-up.
+    /// Fires foca's timer for indirect probes early, once the direct probe has been answered. The timer then has
+    /// nothing to send, and firing it now saves a later wake-up.
     fn end_probe(&mut self) {
         let is_indirect = |timer: &Timer<Identity>| matches!(timer, Timer::SendIndirectProbe { .. });
         let found = self.runtime.timers.iter().find(|(_, timer)| is_indirect(timer)).map(|(at, _)| *at);
@@ -369,8 +369,8 @@ impl Swim {
         }
     }
 
-    /// Sends the ping that was held back. If its target has just sent a datagram, acknowledges the ping locally
-    /// instead.
+    /// Sends the ping that foca has queued, unless its target has just sent a datagram and so is known to be alive. In
+    /// that case foca gets a locally built ack instead.
     fn send_deferred_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.deferred_probe.take() {
             match self.synthesize_ack(&to, number, &packet) {
@@ -518,7 +518,8 @@ impl Swim {
         self.send_deferred_probe();
     }
 
-    /// Marks a member as a suspect. foca starts the timer that declares it down only when a ping goes unanswered.
+    /// Marks the member `identity` as a suspect in foca. This alone does not lead to its being declared down, because
+    /// foca starts that timer only when a ping goes unanswered.
     fn suspect(&mut self, identity: &Identity) {
         let member = self.foca.iter_members().find(|member| member.id() == identity);
         let Some(incarnation) = member.map(foca::Member::incarnation) else { return };
@@ -532,12 +533,12 @@ impl Swim {
         self.runtime.timers = timers.into_iter().map(|((at, number), timer)| ((at + by, number), timer)).collect();
     }
 
-    /// Returns the number of deltas queued for gossip.
+    /// Returns the number of changed records that are queued for gossip.
     pub fn gossip_backlog(&self) -> usize {
         self.foca.custom_broadcast_backlog()
     }
 
-    /// Queues a delta for gossip. Returns false if it is too large for a packet.
+    /// Queues the changed record `delta` for gossip. Returns false if it is too large for a packet.
     pub fn broadcast(&mut self, delta: &Delta) -> bool {
         let data = encode(delta);
         let taken = data.len() <= GOSSIP_BYTES_MAX && self.foca.add_broadcast(&data).unwrap_or(false);

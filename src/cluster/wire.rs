@@ -19,7 +19,7 @@ use super::{
 };
 
 pub(super) const MAGIC: [u8; 2] = [0xCA, 0x52];
-/// The lowest and the highest protocol version that this release supports.
+/// The lowest protocol version that this release supports. `VERSION_MAX` is the highest.
 pub(super) const VERSION_MIN: u8 = 1;
 pub(super) const VERSION_MAX: u8 = 1;
 pub(super) const FLAG_SEALED: u8 = 1;
@@ -27,14 +27,15 @@ pub(super) const FLAG_SEALED: u8 = 1;
 /// The maximum size of a whole datagram.
 pub(super) const PACKET_BYTES_MAX: usize = 1400;
 pub(super) const PACKET_HEAD_BYTES: usize = 12;
-/// The size of what precedes a message's fields in a datagram's body: the sending process's instance, the packet number
-/// and the message kind.
+/// The size of the start of a datagram's body, before the message's fields: the id of the sending process, the packet
+/// number and the message kind.
 pub(super) const BODY_HEAD_BYTES: usize = 17;
 /// The number of bytes that encryption adds: the nonce and the authentication tag.
 pub(super) const SEAL_BYTES: usize = 24 + 16;
 /// The maximum size of a SWIM packet, so that it fits in an encrypted datagram.
 pub(super) const SWIM_BYTES_MAX: usize = PACKET_BYTES_MAX - PACKET_HEAD_BYTES - BODY_HEAD_BYTES - SEAL_BYTES;
-/// The maximum encoded size of a delta that is gossiped. It must fit in a packet beside a header with two long names.
+/// The maximum encoded size of a changed record that is gossiped. It must fit in a packet beside a SWIM header with two
+/// long node names.
 pub(super) const GOSSIP_BYTES_MAX: usize = 900;
 /// The maximum size of a message that is sent over UDP.
 pub(super) const UDP_MESSAGE_BYTES_MAX: usize = SWIM_BYTES_MAX;
@@ -104,7 +105,7 @@ pub(super) struct Notice {
     pub payload: Blob,
 }
 
-/// Acknowledges the deltas that the node `from` has received from the process `origin`: all sequence numbers up to
+/// Tells the process `origin` which of its changed records the node `from` has received: all sequence numbers up to
 /// `upto`, and the later ones that are set in the bitmap `bits`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Ack {
@@ -117,14 +118,14 @@ pub(super) struct Ack {
 /// A changed record on its way to the peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Delta {
-    /// The instance of the process that created this delta.
+    /// The random id of the process that made this change to the record.
     pub origin: u64,
-    /// The sequence number, which rises by one with each delta of the same origin.
+    /// The sequence number of this change. Each process numbers its own changes consecutively.
     pub number: u64,
     pub kind: Kind,
     /// The hash of the record's key.
     pub key: u64,
-    /// The version of the record. Of two queued deltas for one key, the higher version replaces the lower.
+    /// The version of the record. If two changes to one record are queued, the higher version replaces the lower.
     pub version: u64,
     pub record: Blob,
 }
@@ -133,13 +134,13 @@ pub(super) struct Delta {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Deltas {
     pub origin: u64,
-    /// The lowest sequence number that the receiving node still has to expect. Deltas with lower numbers were
-    /// acknowledged, replaced or covered by a state exchange.
+    /// The lowest sequence number that the receiving node still has to expect from the sender. Changes with lower
+    /// numbers were acknowledged, superseded or covered by a state exchange.
     pub low: u64,
     pub deltas: Vec<Delta>,
 }
 
-/// Asks a peer whether its state is the same, by sending the root of this node's digest for each record kind.
+/// Asks a peer whether its state is the same as this node's, by sending a checksum for each kind of record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Compare {
     pub from: String,
@@ -240,8 +241,8 @@ pub(super) struct Hello {
     pub wall: Wall,
     pub version: String,
     pub kinds: Vec<Kind>,
-    /// The sequence number of the sending node's newest delta. It is read before any digest is computed, so an exchange
-    /// on this stream covers all deltas up to this number.
+    /// The sequence number of the sending node's newest changed record. It is read before the states are compared, so a
+    /// state exchange on this stream covers all changes up to this number.
     pub newest: u64,
     /// The sending node's member table. It includes the receiving node, which can then refute a suspicion about itself.
     pub members: Vec<WireMember>,
@@ -263,14 +264,15 @@ pub(super) struct Hello {
 pub(super) enum Addressee {
     Anyone,
     Named(Arc<str>),
-    /// The named node, or a successor at its address that would not dial back by itself: a node that has no peers
-    /// configured (a seed), or one that already knows the dialing node.
+    /// The named node may accept the handshake. So may a successor at its address that would not dial back by itself:
+    /// one that has no peers configured (a seed), or one that already knows the dialing node.
     NamedOrSeed(Arc<str>),
 }
 
 /// The feature bit of a node that understands [`Heartbeat`] messages.
 pub(super) const FEATURE_HEARTBEATS: u64 = 1;
-/// The feature bit of a node that understands memberlist's packets. The next bit is `digest::FEATURE_SCOPES`.
+/// The bit in a handshake's `features` by which a node says that it understands memberlist's packets. The next higher
+/// bit is taken by `digest::FEATURE_SCOPES`.
 pub(super) const FEATURE_MEMBERLIST: u64 = 2;
 
 /// The compressed form of a SWIM ping or ack that has no piggybacked updates. It is used only between processes that
@@ -351,7 +353,7 @@ pub(super) enum Refused {
     NameTaken { address: SocketAddr },
     /// The dialed node is leaving, or has lost a name conflict.
     NotAMember,
-    /// The dialed node is not the [`Addressee`].
+    /// The dialed node is not the one that the dialing side asked for (the [`Addressee`]).
     SomeoneElse,
 }
 

@@ -73,15 +73,16 @@ pub enum Output {
     PushPull(SocketAddr),
     /// Merge these silences or log entries into the node's state.
     Records(Part),
-    /// Count that something was dropped because the table of members or of pings is full.
+    /// Asks the caller to count in the metrics that a member or a ping was dropped because its table is full.
     LimitReached,
 }
 
 #[derive(Debug)]
 enum Purpose {
     Probe(String),
-    /// The ping verifies an `Alive` message that contradicts the table without having a higher incarnation. The message
-    /// may still be true, because a restarted Alertmanager begins at incarnation 1 again.
+    /// The ping checks whether the given member is really alive. An `Alive` message announced it, but contradicts the
+    /// table and has no higher incarnation. The message may still be true, because a restarted Alertmanager begins at
+    /// incarnation 1.
     Verify(Node),
     Relay {
         seq: u32,
@@ -106,7 +107,7 @@ impl Remote {
         self.has_answered && self.is_live(now)
     }
 
-    /// Whether the member has been silent for long enough to have missed the last pings.
+    /// Whether the member has given no sign of life for [`SILENT_AFTER`], and so has missed the last pings.
     #[must_use]
     pub fn is_silent(&self, now: Instant) -> bool {
         now > self.seen_at + SILENT_AFTER
@@ -127,8 +128,9 @@ impl Remote {
 }
 
 impl MemberTable {
-    /// Creates a table that holds only this node. A Carillon node passes [`META`] as `meta`. With any other value, the
-    /// table probes all members, as an Alertmanager does.
+    /// Creates a member table that holds only this node. `meta` is its memberlist meta data: with [`META`] it is a
+    /// Carillon node and probes only Alertmanagers. With any other value, it probes all members, as an Alertmanager
+    /// does.
     #[must_use]
     pub fn new(name: &str, address: SocketAddr, incarnation: u32, meta: &[u8], now: Instant) -> Self {
         let own = Node { name: name.to_owned(), address, incarnation, meta: meta.to_vec(), versions: VERSIONS };
@@ -163,8 +165,9 @@ impl MemberTable {
         self.probed().filter(move |member| member.is_live(now))
     }
 
-    /// Returns the probed members that the Alertmanagers may still count when they compute their positions. This
-    /// includes members that have recently died or left.
+    /// Returns the members that the Alertmanagers may still count when they compute their peer positions: live ones,
+    /// and those that have recently died or left. Only members that this node probes are included, so no Carillon
+    /// peers.
     pub fn counted(&self, now: Instant) -> impl Iterator<Item = &Remote> {
         let has_left = move |member: &Remote| member.is_gone && member.node.address != self.own.address;
         // The Alertmanagers may learn that a member has left a moment later than this node does.

@@ -15,7 +15,7 @@ const LENGTH_BYTES_MAX: usize = 4;
 /// The number of records that are merged before the task yields to other tasks.
 const MERGE_STEP: usize = 64;
 
-/// An encoded record, preceded by the key of its kind (`sil` or `nfl`).
+/// An encoded silence or log entry, paired with Alertmanager's key for its kind (`sil` or `nfl`).
 pub(in crate::cluster) type Record = (&'static str, Bytes);
 
 /// Returns Alertmanager's key for `kind`, or `None` if records of that kind are shared only between Carillon nodes.

@@ -30,8 +30,8 @@ type Nodes = Vec<(Node, NodeState)>;
 /// An event that the task of a memberlist stream reports to the node's task.
 #[derive(Debug)]
 pub(in crate::cluster) enum StreamEvent {
-    /// Passes on the members that the other side listed in a push-pull, if any. The node's task replies with the
-    /// members to send.
+    /// Hands the node's task the member list that arrived in a push-pull, which may be empty. The task replies on the
+    /// channel with this node's own member list, to send to the other side.
     Members(Nodes, oneshot::Sender<Nodes>),
     Ping(Ping, oneshot::Sender<Option<Ack>>),
     Ack(Ack),
@@ -39,7 +39,7 @@ pub(in crate::cluster) enum StreamEvent {
     Packet(Vec<u8>, SocketAddr),
     /// These records from one Alertmanager were new to this node, so the other members may lack them too.
     Merged(Vec<Record>),
-    /// The dialer tried the address `to`, and completed a push-pull with an Alertmanager there.
+    /// This node dialed `to` in search of a peer, found an Alertmanager there, and completed a push-pull with it.
     Joined {
         to: SocketAddr,
         started: Instant,

@@ -50,7 +50,8 @@ impl Frame {
     }
 }
 
-/// Returns the encoded frame that marks a connection as a stream.
+/// Returns the encoded empty frame that tells the other side that this TLS connection carries a memberlist stream, and
+/// not packets.
 pub(super) fn stream_frame() -> Vec<u8> {
     Frame { version: VERSION.to_owned(), ..Frame::default() }.to_bytes()
 }

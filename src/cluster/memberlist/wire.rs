@@ -85,7 +85,7 @@ pub enum NodeState {
     Left = 3,
 }
 
-/// Asks the member `node` for an [`Ack`].
+/// A memberlist ping, which asks the member named `node` to show with an [`Ack`] that it is alive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ping {
     pub seq: u32,
@@ -135,14 +135,14 @@ pub enum Message {
 /// A memberlist message that travels on a TCP stream. A connection carries one request, and at most one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamMessage {
-    /// Carries a member's member list and state, and is answered with those of the receiving member. Sending an empty
-    /// one reads a node's state without joining its cluster.
+    /// Carries the sending member's member list and state, and is answered with those of the receiving member. An empty
+    /// push-pull reads a node's state without joining its cluster.
     PushPull {
         join: bool,
         nodes: Vec<(Node, NodeState)>,
         state: FullState,
     },
-    /// Carries records. There is no answer: the receiving member just closes the stream.
+    /// Carries silences or log entries. There is no answer: the receiving member just closes the stream.
     User(Part),
     Ping(Ping),
     Ack(Ack),

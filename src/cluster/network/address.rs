@@ -29,8 +29,8 @@ pub fn choose(config: &ClusterConfig, named: &[IpAddr], own: &[IpAddr]) -> Resul
     Ok(Addresses { listen: SocketAddr::new(listen, port), advertised })
 }
 
-/// Returns the IP address to listen on if `--cluster.listen-address` has a host name, or `None` to listen on all
-/// addresses.
+/// Chooses the IP address to listen on when `--cluster.listen-address` has a host name, or `None` for all addresses.
+/// `named` holds the addresses of that name, and `own` those of this machine.
 ///
 /// Alertmanager does not resolve the name, and listens everywhere. So the name's address is used only if it belongs to
 /// this machine and is also the one that is advertised.
@@ -89,7 +89,8 @@ fn is_private(ip: IpAddr) -> bool {
     }
 }
 
-/// Whether `advertised` is a loopback or wildcard address although one of `peers` is not on loopback.
+/// Whether peers on other machines cannot reach this node, because it advertises a loopback or wildcard address. False
+/// if all `peers` are on loopback themselves.
 pub fn peers_cannot_reach(advertised: SocketAddr, peers: &[SocketAddr]) -> bool {
     let own = advertised.ip();
     (own.is_loopback() || own.is_unspecified()) && peers.iter().any(|peer| !peer.ip().is_loopback())

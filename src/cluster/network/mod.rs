@@ -43,7 +43,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// The real network of this machine.
+/// The [`Network`] that uses the operating system's sockets and DNS, as opposed to a simulated one.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct System;
 

@@ -34,8 +34,8 @@ pub(super) struct AddressBook {
     /// The indexes in `--cluster.peer` of the host names whose lookup is in flight.
     resolving: BTreeSet<usize>,
     refreshed_at: Option<Instant>,
-    /// Whether host names are resolved at the short interval. That is done while a peer is missing, because its DNS
-    /// record may be about to change.
+    /// Whether the peers' host names are looked up every `REFRESH_FAST` and not every `REFRESH`. That is done while a
+    /// peer is missing, because its DNS record may be about to change.
     refreshes_fast: bool,
     advertised: SocketAddr,
     /// The addresses other than the advertised one that turned out to lead to this node.
@@ -104,10 +104,10 @@ impl AddressBook {
         found.clone().find(|peer| peer.is_live()).or_else(|| found.next())
     }
 
-    /// Returns which node may accept a handshake at the configured `address`.
+    /// Returns whom this node's handshake asks for when it dials the configured `address`: a named peer, or anyone.
     ///
-    /// While DNS may be out of date, a node of another cluster may have the address, so the handshake asks for the peer
-    /// that was there. If a new peer is refused for that reason, it dials this node itself or is accepted a minute
+    /// While DNS may be out of date, a node of another cluster may have the address. So the handshake asks for the peer
+    /// that was last there. A new peer that refuses it for that reason dials this node itself, or is reached a minute
     /// later.
     pub fn addressee(&self, address: SocketAddr, now: Instant) -> Addressee {
         if !self.discovery.is_confirmed(address) {
@@ -156,7 +156,7 @@ impl AddressBook {
         all
     }
 
-    /// Records that a peer's `--cluster.peer` no longer resolves to `addresses`.
+    /// Records a peer's report that `addresses` were removed from its `--cluster.peer` across its restart.
     pub fn on_dropped(&mut self, addresses: &[SocketAddr]) {
         self.discovery.note_former(addresses.iter().copied());
     }
@@ -174,9 +174,8 @@ impl AddressBook {
         self.follow_former(peers);
     }
 
-    /// Updates the addresses that were removed from `--cluster.peer` across a restart, and shares them with the
-    /// handshakes. Only those from this node's own flags are shared. Otherwise nodes would keep passing addresses to
-    /// each other for ever.
+    /// Updates the list of addresses that were removed from `--cluster.peer` across a restart, which handshakes send to
+    /// peers. Removals that peers reported are not sent on, or nodes would keep passing them to each other for ever.
     fn follow_former(&mut self, peers: &Peers) {
         self.discovery.forget_former(|address| peers.at(address).is_some_and(Peer::is_live));
 
@@ -222,7 +221,7 @@ impl AddressBook {
         }
     }
 
-    /// Forgets the addresses that are no longer configured.
+    /// Forgets which node answered at each address that `--cluster.peer` no longer resolves to.
     pub fn expire(&mut self) {
         let listed = self.discovery.addresses();
         self.aliases.retain(|address, _| listed.contains(address));

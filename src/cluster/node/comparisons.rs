@@ -1,5 +1,5 @@
-//! Anti-entropy: periodically compares a checksum of this node's state (the roots of its digests) with each peer in
-//! turn, and requests a state exchange if they differ.
+//! Anti-entropy: periodically compares checksums of this node's state with those of each peer in turn, and requests a
+//! full state exchange if they differ.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -13,16 +13,18 @@ use crate::cluster::{
     wire::{Compare, Compared, Message, Phase, Wall, clock_offset},
 };
 
-/// The shortest interval between two comparisons. The interval doubles up to `INTERVAL_MAX` while nothing changes.
+/// The shortest interval between two comparisons of this node's state with a peer's. The interval doubles up to
+/// `INTERVAL_MAX` while nothing changes.
 const INTERVAL_MIN: Duration = Duration::from_secs(5);
 const INTERVAL_MAX: Duration = Duration::from_secs(20);
 const PENDING_MAX: usize = 64;
 
 pub(super) struct Comparisons {
     env: Arc<Env>,
-    /// The comparisons that wait for an answer, by nonce.
+    /// The requests to compare state that peers have not answered yet, by the nonce that identifies each.
     pending: BTreeMap<u64, Pending>,
-    /// The name of the peer that was compared last. The peers take turns in the order of their names.
+    /// The name of the peer with which this node last compared its state. The peers are chosen in the order of their
+    /// names.
     last: Arc<str>,
     next_at: Instant,
     interval: Duration,

@@ -19,16 +19,16 @@ use crate::cluster::{
 };
 
 /// The maximum number of simultaneous changes that are gossiped. Larger bursts go over TCP, because a packet holds only
-/// about four deltas.
+/// about four changed records.
 const GOSSIPED_AT_ONCE: usize = 8;
-/// How long a TCP batch is delayed to collect more deltas.
+/// How long a TCP batch of changed records is delayed, so that more changes can join it.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
-/// How long an acknowledgement is delayed, so that it can cover more deltas.
+/// How long the acknowledgement of a peer's changed records is delayed, so that it can cover more of them.
 const ACK_WAIT: Duration = Duration::from_millis(200);
 const RESEND_CHECK: Duration = Duration::from_millis(250);
 const ACKS_DUE_MAX: usize = 4096;
 
-/// A changed record that has no sequence number yet.
+/// A record that has changed on this node and is to be sent to the peers. It gets its sequence number when it is sent.
 #[derive(Debug)]
 pub(in crate::cluster) struct Change {
     pub kind: Kind,
@@ -41,15 +41,15 @@ pub(in crate::cluster) struct Change {
 pub(super) struct DeltaSender {
     env: Arc<Env>,
     log: Log,
-    /// When to send each live peer a TCP batch of all deltas that it has not acknowledged, or `None` if no batch is
-    /// scheduled.
+    /// When to send each live peer a TCP batch of all changed records that it has not acknowledged, or `None` if no
+    /// batch is scheduled.
     batch_at: Option<Instant>,
     resend_at: Instant,
 }
 
 pub(super) struct DeltaReceiver {
     env: Arc<Env>,
-    /// When the next acknowledgement is due, for each process that has originated deltas.
+    /// When to acknowledge the changed records received from each peer process, by the id of that process.
     acks_due: BTreeMap<u64, Instant>,
 }
 
@@ -58,7 +58,7 @@ impl DeltaSender {
         DeltaSender { log: Log::new(env.instance), env, batch_at: None, resend_at: now }
     }
 
-    /// Returns the number of deltas that `peer` has not acknowledged.
+    /// Returns the number of this node's changed records that `peer` has not acknowledged.
     pub fn lag(&self, peer: &Peer) -> usize {
         self.log.lag(&peer.acked)
     }
@@ -97,7 +97,7 @@ impl DeltaSender {
         }
     }
 
-    /// Makes the next [`DeltaSender::advance`] send everything that is unacknowledged.
+    /// Makes the next [`DeltaSender::advance`] send every changed record that a peer has not acknowledged.
     pub fn flush(&mut self, now: Instant) {
         self.batch_at = Some(now);
     }
@@ -107,7 +107,7 @@ impl DeltaSender {
         self.batch_at.into_iter().chain(resend_at).min()
     }
 
-    /// Sends the scheduled batch, or resends deltas whose acknowledgement is overdue.
+    /// Sends the peers the scheduled TCP batch of changed records, or resends those whose acknowledgement is overdue.
     pub fn advance(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
         let is_batch_due = self.batch_at.take_if(|at| *at <= now).is_some();
         let is_resend_due = !self.log.is_empty() && self.resend_at <= now;
@@ -158,7 +158,7 @@ impl DeltaSender {
         self.prune(peers);
     }
 
-    /// Drops the deltas that all live peers have acknowledged.
+    /// Stops keeping the changed records that all live peers have acknowledged, since they need no resending.
     pub fn prune(&mut self, peers: &Peers) {
         self.log.prune(peers.live().map(|peer| &peer.acked));
     }
@@ -180,8 +180,8 @@ impl DeltaReceiver {
         }
     }
 
-    /// Merges a batch of deltas that came over TCP, and returns the encoded acknowledgement. Returns `None` and ignores
-    /// the batch if the process `from` is not its origin.
+    /// Merges a batch of changed records that the process `from` sent over TCP, and returns the encoded
+    /// acknowledgement. Returns `None` and ignores the batch if it names another process as the author of the changes.
     pub fn on_batch(&mut self, batch: &Deltas, from: &Process, swim: &Swim) -> Option<Bytes> {
         if batch.origin != from.instance {
             self.env.metrics.malformed_total.inc();
@@ -203,7 +203,7 @@ impl DeltaReceiver {
         self.acks_due.values().min().copied()
     }
 
-    /// Sends the acknowledgements that are due.
+    /// Acknowledges the changed records received from peers, once the delay for collecting them has passed.
     pub fn advance(&mut self, peers: &Peers, swim: &Swim, transport: &mut Transport, now: Instant) {
         let due: Vec<u64> = self.acks_due.iter().filter(|(_, at)| **at <= now).map(|(origin, _)| *origin).collect();
         for origin in due {

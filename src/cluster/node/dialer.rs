@@ -26,14 +26,15 @@ use crate::cluster::{
 /// The maximum number of concurrent state exchanges that this node starts.
 const RUNNING_MAX: usize = 32;
 const RETRY_MIN: Duration = Duration::from_secs(1);
-/// The time between two `Reconnect` datagrams to one address. The next constant limits the number of addresses per
-/// round.
+/// The time between two `Reconnect` datagrams, which ask an unreachable address to dial this node. `RECONNECTS_MAX`
+/// limits the number of addresses per round.
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(900);
 const RECONNECTS_MAX: usize = 64;
-/// How long after the start of a dial attempt a `Reconnect` datagram is ignored.
+/// How long after this node began to dial a peer it ignores the peer's `Reconnect` datagrams, which ask it to dial
+/// again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(300);
-/// The maximum number of tracked addresses of other nodes that use this node's name. The next constant limits the
-/// attempts to reach each of them.
+/// The maximum number of remembered addresses of other nodes that use this node's name. `CONFLICT_ATTEMPTS_MAX` limits
+/// the attempts to reach each of them.
 const CONFLICTS_MAX: usize = 16;
 const CONFLICT_ATTEMPTS_MAX: u32 = 3;
 
@@ -42,18 +43,18 @@ pub(super) struct Dialer {
     targets: BTreeMap<SocketAddr, Target>,
     /// The addresses of other nodes that use this node's name, each with the number of failed attempts to reach it.
     conflicts: BTreeMap<SocketAddr, u32>,
-    /// The generation with which this process started. A member with this node's name and a higher generation cannot be
-    /// an earlier process of this node, so it may be a name conflict.
+    /// The generation (version number of the node's identity) with which this process started. Earlier processes of
+    /// this node had lower ones, so a member with the same name and a higher one may be a name conflict.
     first_generation: u64,
 }
 
-/// An address that is dialed until an exchange succeeds or is no longer wanted.
+/// An address that this node keeps dialing, until a state exchange there succeeds or is no longer needed.
 struct Target {
     reason: Reason,
     next_at: Instant,
     failures: u32,
     running: Option<AbortHandle>,
-    /// When the last attempt began. `connected` says whether its handshake succeeded.
+    /// When the last attempt to dial this address began.
     began: Instant,
     connected: bool,
     reconnect_at: Instant,
@@ -255,11 +256,11 @@ impl Dialer {
         }
     }
 
-    /// Schedules a retry after an exchange with `to` has failed. Returns true if this is the first of consecutive
+    /// Schedules a retry after a state exchange with `to` has failed. Returns true if this is the first of consecutive
     /// failures.
     ///
-    /// The backoff grows only once this node has settled, and only if `udp_works`. Without UDP, no `Reconnect` datagram
-    /// could cut a long delay short.
+    /// The backoff grows only once this node has caught up with its peers (`is_settled`), and only if `udp_works`.
+    /// Without UDP, the peer could not cut a long delay short with a `Reconnect` datagram.
     pub fn on_failed(&mut self, to: SocketAddr, is_settled: bool, udp_works: bool, now: Instant) -> bool {
         let Some(target) = self.targets.get_mut(&to) else { return false };
         target.running = None;
@@ -284,15 +285,15 @@ impl Dialer {
         self.targets.remove(&to);
     }
 
-    /// Stops dialing `at` as a possible name conflict, because the node that answered there is not a second node with
-    /// this name.
+    /// Stops dialing `at` to check for a name conflict, because no second node with this node's name answered there.
     fn end_conflict(&mut self, at: SocketAddr) {
         if let Some(attempts) = self.conflicts.get_mut(&at) {
             *attempts = CONFLICT_ATTEMPTS_MAX;
         }
     }
 
-    /// Schedules the exchange with `to` again immediately, because its result is out of date.
+    /// Schedules another state exchange with `to` immediately, because the one that has just ended may have missed
+    /// changes.
     pub fn repeat(&mut self, to: SocketAddr, now: Instant) {
         if let Some(target) = self.targets.get_mut(&to) {
             target.running = None;
@@ -306,7 +307,8 @@ impl Dialer {
         }
     }
 
-    /// Returns the unreachable addresses that are due for a `Reconnect` datagram, and schedules their next one.
+    /// Returns the unreachable addresses to which to send a `Reconnect` datagram now, which asks them to dial this
+    /// node. Also schedules the next datagram for each.
     pub fn take_reconnects(&mut self, now: Instant) -> Vec<SocketAddr> {
         let due = self.targets.iter_mut().filter(|(_, target)| target.is_unreachable() && target.reconnect_at <= now);
         let mut addresses = Vec::new();

@@ -57,8 +57,8 @@ impl Node {
         }
     }
 
-    /// Handles an event from a memberlist stream. For settling, a push-pull with an Alertmanager counts like a state
-    /// exchange with a peer.
+    /// Handles an event from a memberlist stream. While this node is catching up with the cluster's state, a push-pull
+    /// with an Alertmanager counts like a state exchange with a Carillon peer.
     fn on_memberlist(&mut self, event: StreamEvent, now: Instant) {
         match event {
             StreamEvent::Joined { to, started } => {

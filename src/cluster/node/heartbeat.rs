@@ -8,7 +8,8 @@ use crate::cluster::{
     wire::{Heartbeat, identity_hash},
 };
 
-/// Compresses a SWIM packet into a heartbeat. Returns `None` unless the packet is a ping or ack without updates.
+/// Compresses a SWIM packet into the shorter `Heartbeat` message. Returns `None` unless the packet is a ping or ack
+/// without piggybacked updates.
 pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
     let header = SwimCodec::bare_header(packet)?;
     let (number, is_answer) = match header.message {
@@ -26,8 +27,8 @@ pub(super) fn compress(packet: &[u8]) -> Option<Heartbeat> {
     })
 }
 
-/// Restores the SWIM packet that `heartbeat` stands for. Returns `None` if the two nodes disagree about an identity.
-/// The probe then fails, and the sending node falls back to uncompressed packets.
+/// Restores the SWIM ping or ack that was compressed into `heartbeat`. Returns `None` if its hashes do not match the
+/// identities `sender` and `own`. The probe then fails, and the sending node falls back to uncompressed packets.
 pub(super) fn expand(heartbeat: &Heartbeat, sender: &Identity, own: &Identity) -> Option<Vec<u8>> {
     if identity_hash(sender) != heartbeat.from || identity_hash(own) != heartbeat.to {
         return None;

@@ -52,13 +52,13 @@ use crate::base::durations::PAUSE_MIN;
 pub(super) use self::{deltas::Change, questions::Question};
 
 const COMMANDS_MAX: usize = 65_536;
-/// The maximum number of commands handled in one turn of the event loop, so that packets and timers are not starved.
-/// The next two constants do the same for events and for rounds of SWIM output.
+/// The maximum number of commands handled in one iteration of the event loop, so that packets and timers are not
+/// starved. `EVENTS_STEP` and `SWIM_STEP` do the same for events and for rounds of SWIM output.
 const COMMANDS_STEP: usize = 512;
 const EVENTS_STEP: usize = 64;
 const SWIM_STEP: usize = 64;
-/// How long a leaving node waits for the acknowledgements of its last changes, and later for the Alertmanagers to be
-/// informed. The next constant limits the wait for the `Leaving` message to be written.
+/// How long a leaving node waits for the peers to acknowledge its last changes, and again for the Alertmanagers to be
+/// informed. `LEAVE_FLUSH_TIMEOUT` limits the wait for the `Leaving` message to be written.
 const LEAVE_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 const LEAVE_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -99,7 +99,7 @@ pub(super) struct Node {
     questions: Questions,
     timers: Timers,
     view: ViewPublisher,
-    /// Whether membership has changed since the view was last published.
+    /// Whether membership has changed since the node last published its snapshot of the cluster (`View`).
     dirty: bool,
     leaving: Option<Leave>,
 }
@@ -255,10 +255,10 @@ impl Node {
         exact.into_iter().flatten().fold(self.timers.deadline(coarse, self.activity()), Instant::min)
     }
 
-    /// Handles a wake-up that came `delay` after its deadline, and checks whether the wall clock was set.
+    /// Handles the event loop waking `delay` later than planned, and checks whether the wall clock was set.
     ///
-    /// A late wake-up is this node's fault, so SWIM's timers are postponed lest the peers' answers look overdue. After
-    /// a long delay, the node has to exchange state and settle again.
+    /// A late wake-up is this node's fault, so SWIM's timers are postponed, or the peers' answers would look overdue.
+    /// After a long delay, the node has to catch up by exchanging state with its peers again.
     fn on_wake_up(&mut self, delay: Duration, now: Instant) {
         if self.timers.on_wake_up(delay) {
             self.swim.postpone(delay);
@@ -498,8 +498,8 @@ impl Node {
         }
     }
 
-    /// Acts on the pending output of SWIM and merges the gossiped deltas. Then it updates the member table that
-    /// handshakes send.
+    /// Acts on the pending output of SWIM, and merges the changed records that came by gossip. Then it updates the
+    /// member table that handshakes send.
     fn drain_swim(&mut self, now: Instant) {
         for _ in 0..SWIM_STEP {
             let outputs = self.swim.take_output();

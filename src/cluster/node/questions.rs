@@ -67,7 +67,7 @@ impl Questions {
         self.outgoing.next()
     }
 
-    /// Retries unanswered questions over TCP, and drops those whose deadline has passed.
+    /// Retries over TCP the requests that peers have not answered, and drops those whose deadline has passed.
     pub fn advance(&mut self, peers: &Peers, transport: &mut Transport, now: Instant) {
         self.incoming.forget_old(now);
         for (names, message) in self.outgoing.advance(now) {
@@ -75,8 +75,8 @@ impl Questions {
         }
     }
 
-    /// Cancels all open questions after a pause of the process. Answers that were queued during the pause are out of
-    /// date.
+    /// Cancels all requests that await answers from peers. It is called after the process was paused, because answers
+    /// that queued up during the pause are out of date.
     pub fn cancel_all(&mut self) {
         self.outgoing = Outgoing::default();
     }
@@ -122,7 +122,7 @@ impl Questions {
         });
     }
 
-    /// Sends the handler's answer, and keeps it in case the question is retried.
+    /// Sends the answer to a peer's request, and keeps it in case the peer repeats the request.
     pub fn answer(&mut self, handled: Handled, peers: &Peers, transport: &mut Transport) {
         let Handled { from, nonce, answer, reply_to } = handled;
         self.incoming.answered(&from, nonce, answer.clone());

@@ -21,9 +21,9 @@ pub(super) struct Readiness {
     env: Arc<Env>,
     settle: Settle,
     search: Search,
-    /// The settling phase that was last announced to the peers.
+    /// The counter, as last announced to the peers, that says whether this node has caught up with their state.
     phase: Phase,
-    /// The number of times that the process was paused.
+    /// The number of times that this process did not run for a second or more, for example because it was stopped.
     pause_count: u64,
     refused: Option<String>,
     /// The channel on which `Cluster::start` waits for its result, or `None` once the result is sent.
@@ -57,8 +57,8 @@ impl Readiness {
         self.refused.as_deref()
     }
 
-    /// Counts an exchange with the peer at `addresses` towards settling. Returns false and ignores the exchange if it
-    /// `began` before the last pause, because it may have missed changes.
+    /// Counts a state exchange with the peer at `addresses` towards this node having caught up. Returns false and
+    /// ignores the exchange if it `began` before the process was last paused, because it may have missed changes.
     pub fn on_exchanged(&mut self, addresses: BTreeSet<SocketAddr>, began: Instant) -> bool {
         if began < self.settle.since() {
             return false;
@@ -114,8 +114,9 @@ impl Readiness {
         was_refused
     }
 
-    /// Settles the node if it has caught up with its peers, and returns whether that has just happened. After the start
-    /// it waits for the configured peers, and after a pause for the live ones.
+    /// Marks the node as *settled* if it has caught up with its peers' state or waited long enough, and returns whether
+    /// that has just happened. After the start it waits for the configured peers, and after a pause of the process for
+    /// the live ones.
     pub fn check_settled(
         &mut self,
         addresses: &AddressBook,
@@ -154,8 +155,9 @@ impl Readiness {
         self.search.check(now, &wanted, discovery.is_resolved(), discovery.names().next().is_some());
     }
 
-    /// Advances the phase if the node has changed between settled and unsettled, and returns the message that tells the
-    /// peers. They need it because only settled nodes get a position in the order of notifying.
+    /// Returns the message that tells the peers that this node has caught up with their state, or has to catch up
+    /// again. Returns `None` if that has not changed since the last call. Peers give only a node that has caught up a
+    /// position in the order of notifying.
     pub fn next_phase(&mut self) -> Option<Settling> {
         if self.is_settled() == self.phase.is_settled() {
             return None;

@@ -10,11 +10,13 @@ use crate::base::{
     durations::CLOCK_STEP,
 };
 
-/// How long housekeeping may be delayed in a stable cluster, so that it can share a wake-up with another timer.
+/// How long housekeeping, such as forgetting dead peers, may be delayed in a stable cluster, so that it can share a
+/// wake-up with another timer.
 const HOUSEKEEPING_SLACK: Duration = Duration::from_millis(1500);
 /// The delay from which a wake-up counts as late, meaning that the process was not scheduled in time.
 const LATE: Duration = Duration::from_millis(200);
-/// The number of punctual wake-ups that remove one point from the health score. Each late wake-up adds a point.
+/// The number of punctual timer wake-ups that lower the node's health score by one. Each late wake-up raises the score
+/// by one, so as in memberlist, 0 is healthy.
 const WAKE_UPS_PER_POINT: i64 = 64;
 const HEALTH_SCORE_MAX: i64 = 7;
 
@@ -22,7 +24,7 @@ const HEALTH_SCORE_MAX: i64 = 7;
 pub(super) enum Activity {
     Settling,
     Dialing,
-    /// The node has settled, and has no address left to dial.
+    /// The node has caught up with its peers' state, and has no address left to dial.
     Stable,
 }
 
@@ -33,7 +35,7 @@ pub(super) struct Timers {
     tick_at: Instant,
     housekeeping_at: Instant,
     lateness: i64,
-    /// The monotonic time and the wall time of the last wake-up.
+    /// The monotonic time and the wall time at which the event loop last woke, kept to detect jumps of the wall clock.
     woke: (Instant, Time),
 }
 
@@ -42,8 +44,8 @@ impl Timers {
         Timers { woke: (now, clock.now()), clock, tick, tick_at: now, housekeeping_at: now, lateness: 0 }
     }
 
-    /// Returns when the node has to wake next, for these timers or for `other`, a deadline that need not be met
-    /// exactly.
+    /// Returns when the node's event loop has to wake next: for its periodic timers, or for `other`, the deadline of
+    /// other work. With a stable `activity`, the time is rounded up so that timers fire together.
     pub fn deadline(&self, other: Instant, activity: Activity) -> Instant {
         self.tick_at.min(match activity {
             Activity::Stable => self.clock.coarse(other.min(self.housekeeping_at + HOUSEKEEPING_SLACK)),
@@ -58,7 +60,8 @@ impl Timers {
         }
     }
 
-    /// Returns whether housekeeping is due, and schedules the next round if so.
+    /// Returns whether the periodic housekeeping, such as forgetting dead peers, is due. If so, schedules the next
+    /// round, whose interval depends on the node's `activity`.
     pub fn take_housekeeping(&mut self, activity: Activity, now: Instant) -> bool {
         let interval = match activity {
             Activity::Settling => Duration::from_millis(100),
@@ -73,7 +76,8 @@ impl Timers {
         is_due
     }
 
-    /// Updates the health score for a wake-up that came `delay` after its deadline. Returns whether it counts as late.
+    /// Records that the event loop woke `delay` after its deadline, and returns whether that counts as late. Late
+    /// wake-ups worsen the node's health score, and punctual ones improve it.
     pub fn on_wake_up(&mut self, delay: Duration) -> bool {
         let is_late = delay >= LATE;
         let step = if is_late { WAKE_UPS_PER_POINT } else { -1 };

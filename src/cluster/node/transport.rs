@@ -1,4 +1,5 @@
-//! The UDP socket and the outgoing streams. [`Traffic::channels`] is the only place that chooses between them.
+//! Sends messages to peers over the UDP socket and the outgoing TCP streams, and receives datagrams.
+//! [`Traffic::channels`] is the only place that chooses between UDP and TCP.
 
 use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -24,7 +25,7 @@ use crate::cluster::{
     },
 };
 
-/// The number of outgoing streams at which the closed ones are removed from the table.
+/// When the table of outgoing streams to peers reaches this size, the streams that have closed are removed from it.
 const LINKS_MAX: usize = 2048;
 const PACKET_LINKS_MAX: usize = 512;
 
@@ -33,14 +34,14 @@ const PACKET_LINKS_MAX: usize = 512;
 pub(super) enum Traffic {
     Membership,
     Question,
-    /// The retry of a question that got no answer over UDP.
+    /// The retry of a request to a peer that got no answer over UDP.
     QuestionRetry,
-    /// The answer to a question that came over UDP. A question that comes on a stream is answered on that stream.
+    /// The answer to a peer's request that came over UDP. A request that comes on a stream is answered on that stream.
     Answer,
     Notice(Notice),
     /// The messages `Settling` and `Leaving`, which announce a change of this node's status.
     Lifecycle,
-    /// The acknowledgement of deltas that came by gossip.
+    /// The acknowledgement of changed records that came by gossip.
     Ack,
     Batch,
 }
@@ -120,13 +121,14 @@ impl Transport {
         }
     }
 
-    /// Queues a batch of deltas on the stream to the peer `to`. Returns false if there is no stream, or its queue is
-    /// full.
+    /// Queues `message`, an encoded batch of changed records, on the stream to the peer `to`. Returns false if there is
+    /// no stream, or its queue is full.
     pub fn send_batch(&mut self, to: &Peer, message: &Bytes) -> bool {
         self.transmit(&to.identity.name, &to.route, self.channels(Traffic::Batch, message), message)
     }
 
-    /// Sends a SWIM packet to the member `to`, compressed into a heartbeat where possible.
+    /// Sends a SWIM packet to the member `to`. A plain ping or ack is compressed into a `Heartbeat` message where
+    /// possible.
     pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
         let peer = peers.get(&to.name);
         let needs_fallback = peer.is_some_and(|peer| peer.needs_tcp_fallback(now));
@@ -231,8 +233,8 @@ impl Transport {
         }
     }
 
-    /// Checks, decrypts and decodes a datagram. Returns the sending process's instance and the message, or `None` if
-    /// the datagram is malformed or not from this cluster. Rejected datagrams are counted in the metrics.
+    /// Checks, decrypts and decodes a datagram. Returns the random id of the sending process and the message, or `None`
+    /// if the datagram is malformed or not from this cluster. Rejected datagrams are counted in the metrics.
     pub fn open_packet(&mut self, packet: &[u8], from: SocketAddr, now: Instant) -> Option<(u64, Message)> {
         let reject = |reason: &'static str| {
             self.env.count_rejected(reason);

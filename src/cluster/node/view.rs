@@ -1,4 +1,5 @@
-//! Publishes the [`View`] and the gauges derived from it.
+//! Publishes the [`View`], the snapshot of the cluster's members that the rest of the program reads, and updates the
+//! gauges derived from it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -75,8 +76,9 @@ impl ViewPublisher {
         self.view.load().clock_correction()
     }
 
-    /// Publishes `view`, updates the gauges, and notifies the watchers if it has changed. `never_reached` is the number
-    /// of unreachable addresses at which no member is known. They count as failed peers.
+    /// Publishes `view` as the current snapshot of the cluster, updates the gauges, and notifies the watchers if it has
+    /// changed. `never_reached` is the number of unreachable addresses at which no member is known. They count as
+    /// failed peers.
     pub fn publish(&self, view: View, never_reached: usize) {
         self.update_cluster_gauges(&view, never_reached);
         self.remove_series_of_former_members(&view);
@@ -154,8 +156,8 @@ fn everyone(view: &View) -> impl Iterator<Item = &Member> {
     view.members.iter().chain(&view.alertmanagers)
 }
 
-/// Whether `new` differs from `old` in a way that watchers are notified of. Measurements change all the time and do not
-/// count.
+/// Whether the cluster snapshot `new` differs enough from `old` to notify its watchers. Round-trip times and other
+/// measured values change all the time, and do not count.
 fn differs(old: &View, new: &View) -> bool {
     let key = |view: &View| {
         let members: Vec<_> = everyone(view)

@@ -30,7 +30,7 @@ const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The number of records that are merged before the task yields to other tasks.
 const MERGE_STEP: usize = 64;
 
-/// The result of a successful exchange, which depends on the program that answered.
+/// Whether Carillon or Alertmanager answered a successful state exchange, with the details if it was Carillon.
 enum Answered {
     Carillon { peer: Box<Hello>, newest: u64, changed: usize },
     Alertmanager,

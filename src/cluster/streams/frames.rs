@@ -30,7 +30,8 @@ pub enum StreamError {
     Timeout,
     #[error("not a node of this cluster ({0})")]
     NotFromCluster(&'static str),
-    /// The other side closed the stream or stayed silent instead of sending its preface, as an Alertmanager does.
+    /// The other side closed the stream or stayed silent, instead of sending the opening bytes (preface) of Carillon's
+    /// protocol. An Alertmanager does that.
     #[error("the peer does not answer in Carillon's protocol")]
     NoPreface,
     #[error("malformed message")]
@@ -60,7 +61,8 @@ impl StreamError {
     }
 }
 
-/// The reading and the writing half of a stream, after the two sides have exchanged compatible prefaces.
+/// The reading and the writing half of a framed stream between two nodes, whose opening bytes (prefaces) have shown
+/// them to be compatible.
 pub struct Frames {
     pub reader: FrameReader,
     pub writer: FrameWriter,
@@ -68,7 +70,8 @@ pub struct Frames {
 
 pub struct FrameReader {
     io: ReadHalf<Box<dyn Stream>>,
-    /// Whether the peer encrypts its frames, as its preface says. The two directions of a stream may differ.
+    /// Whether the peer encrypts the frames that it sends, as it announced at the start of the stream. The two
+    /// directions of a stream may differ.
     is_sealed: bool,
     associated_data: AssociatedData,
     env: Arc<Env>,
@@ -91,8 +94,8 @@ impl Frames {
     }
 }
 
-/// The associated data that is authenticated with an encrypted frame: both prefaces, the direction and the frame's
-/// index. It prevents a frame from being replayed elsewhere.
+/// The associated data that is authenticated with an encrypted frame: both sides' opening bytes (prefaces), the
+/// direction and the frame's index. It prevents a frame from being replayed elsewhere.
 pub struct AssociatedData {
     bytes: [u8; 2 * PREFACE_BYTES + 9],
     count: u64,
@@ -233,7 +236,8 @@ fn check_preface(env: &Env, theirs: &[u8; PREFACE_BYTES]) -> Result<(), StreamEr
     Ok(())
 }
 
-/// Exchanges prefaces as the dialing side. A preface reveals only a hash of the cluster's label.
+/// Opens Carillon's protocol on `stream` as the dialing side. Each side sends a *preface* with its protocol versions, a
+/// random number and a hash of the cluster's label, which is not revealed itself.
 ///
 /// Without TLS, an Alertmanager closes the stream when it gets a preface. Under TLS, it would take the preface for the
 /// length of a 16 MB frame and wait for that frame. So under TLS only the magic bytes are sent at first, and an
@@ -257,7 +261,8 @@ pub async fn dial(env: &Arc<Env>, mut stream: Box<dyn Stream>, silence: Duration
     open(env, stream, own, theirs, true)
 }
 
-/// Exchanges prefaces as the accepting side. `head` holds the stream's first two bytes, which were already read.
+/// Opens Carillon's protocol on `stream` as the accepting side, by exchanging protocol versions and cluster ids (the
+/// prefaces). `head` holds the stream's first two bytes, which were already read.
 pub async fn accept(env: &Arc<Env>, mut stream: Box<dyn Stream>, head: [u8; 2]) -> Result<Frames, StreamError> {
     let own = preface(env);
     let mut theirs = [0; PREFACE_BYTES];

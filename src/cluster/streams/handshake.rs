@@ -1,4 +1,5 @@
-//! The handshake that starts every stream: TLS if configured, the prefaces, then a `Hello` in each direction.
+//! The handshake that starts every stream: TLS if configured, fixed-size prefaces with the protocol versions and the
+//! cluster's id, and then a `Hello` message in each direction.
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -20,16 +21,16 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The time within which the current owner of a disputed node name must answer a probe to keep the name.
 const NAME_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long to wait for a peer's preface under TLS, in addition to some round trips, before assuming that the peer is
-/// an Alertmanager.
+/// How long to wait under TLS for a peer's first bytes of Carillon's protocol, in addition to some round trips, before
+/// assuming that the peer is an Alertmanager.
 const TLS_SILENCE: Duration = Duration::from_millis(300);
 
-/// Which programs may answer at a dialed address.
+/// Whether only Carillon is expected at a dialed address, or possibly an Alertmanager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expect {
     Carillon,
-    /// Either Carillon or Alertmanager may answer. Under TLS, the wait for Carillon's preface ends after
-    /// [`TLS_SILENCE`].
+    /// Either Carillon or Alertmanager may answer. Under TLS, a peer that stays silent for about [`TLS_SILENCE`] is
+    /// taken for an Alertmanager.
     EitherProgram,
 }
 
@@ -126,7 +127,8 @@ pub async fn probe(env: &Arc<Env>, name: &Arc<str>, at: SocketAddr, limit: Durat
     }
 }
 
-/// Runs the accepting side's handshake. A stream that turns out to be memberlist's is returned without one.
+/// Runs the accepting side's handshake on `stream`. A stream that turns out to be memberlist's is returned without a
+/// handshake.
 pub async fn accept(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr) -> Result<Accepted, StreamError> {
     let handshake = async {
         let mut stream = match &env.config.tls {
@@ -181,9 +183,8 @@ async fn admit(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     if env.shared().open { Ok(()) } else { Err(Refused::NotAMember) }
 }
 
-/// Checks that the node that sent `hello` is not this process, and that no other live node uses its name. If it has
-/// this node's name, the younger of the two is refused. If it has a peer's name, it is refused if that peer still
-/// answers.
+/// Checks the node that sent `hello` for a name conflict, and that it is not this very process. If it has this node's
+/// name, the one that started later is refused. If it has a peer's name, it is refused if that peer still answers.
 async fn check_name(env: &Arc<Env>, hello: &Hello) -> Result<(), Refused> {
     let identity = &hello.identity;
     let (own, known) = {

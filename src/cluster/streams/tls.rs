@@ -21,7 +21,7 @@ use crate::{
     },
 };
 
-/// A node's TLS configuration.
+/// The certificates and settings with which a node accepts and opens TLS connections to its peers.
 #[derive(Clone)]
 pub struct ClusterTls(Arc<Setup>);
 
@@ -56,8 +56,8 @@ struct Client {
     ca: Option<String>,
     cert: Option<String>,
     key: Option<String>,
-    /// This key and the next two name secrets in a secret manager. Alertmanager has none, but accepts the keys if they
-    /// are empty, and so does Carillon.
+    /// The name of a CA certificate in a secret manager. Alertmanager has no secret manager and accepts this setting
+    /// only if it is empty, and so does Carillon. The same goes for `cert_ref` and `key_ref`.
     ca_ref: String,
     cert_ref: String,
     key_ref: String,

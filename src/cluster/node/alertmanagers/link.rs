@@ -11,33 +11,36 @@ use crate::cluster::{
 };
 
 const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// The length of the pause after a read or a push-pull, as a multiple of the time that it took.
+/// How long to wait after a push-pull or a read of an Alertmanager's state before the next one, as a multiple of the
+/// time that it took.
 pub(super) const PAUSE_FACTOR: u32 = 9;
-/// The maximum pause after a read, per byte of state. If a small state was slow to read, the network delayed it. Gossip
-/// is then being lost too, so the next read must not wait long.
+/// The maximum wait between two reads of an Alertmanager's state, per byte of that state. If a small state was slow to
+/// read, the network delayed it. Gossip is then being lost too, so the next read must not wait long.
 const PAUSE_PER_BYTE_MAX: Duration = Duration::from_micros(5);
 const PAUSE_AFTER_FAILURE_MAX: Duration = Duration::from_secs(5);
-/// The maximum average rate of routine reads from one Alertmanager. It costs the Alertmanager about half a second of
-/// CPU time an hour.
+/// The rate limit for reading one Alertmanager's state as a mere precaution before notifying (`ReadReason::Routine`).
+/// This rate costs the Alertmanager about half a second of CPU time an hour.
 const ROUTINE_BYTES_PER_SECOND: f64 = 2048.0;
-/// The burst allowance of routine reads, as the time by which they may run ahead of their average rate.
+/// The burst size of the rate limit on reading an Alertmanager's state. A burst may read as many bytes as
+/// `ROUTINE_BYTES_PER_SECOND` allows in this time.
 const ROUTINE_BURST: Duration = Duration::from_secs(512);
 
-/// A token that a read of an Alertmanager's state holds until it ends. The caller waits on the channel's receiver until
-/// all clones are dropped.
+/// Lets a caller wait for reads of the Alertmanagers' state. Each read holds a clone of this sender, and the caller's
+/// receiver closes when the last read has ended.
 pub(in crate::cluster) type ReadGuard = mpsc::Sender<()>;
 
 pub(super) struct Link {
     queue: BTreeMap<&'static str, Vec<Bytes>>,
     queued_bytes: usize,
     send_at: Option<Instant>,
-    /// The number of records in flight.
+    /// The number of records in the batch that is being sent to the Alertmanager, or 0 if there is none.
     sending: usize,
-    /// The start time of the running read and the guards of the callers that wait for it, or `None` if no read is
-    /// running.
+    /// When the running read of the Alertmanager's state began, or `None` if none is running. Dropping the guards wakes
+    /// the callers that wait for that read.
     reading: Option<(Instant, Vec<ReadGuard>)>,
     read_at: Instant,
-    /// The time at which the reads so far will have averaged out to the rate limit of routine reads.
+    /// The state of the rate limiter for reading the Alertmanager's state. Each read moves this time forward in
+    /// proportion to its bytes. `ReadReason::Routine` reads are skipped while it is more than `ROUTINE_BURST` ahead.
     budget_at: Instant,
     pub exchanged_at: Option<Instant>,
     pub tcp_works: Option<bool>,
@@ -129,8 +132,8 @@ impl Link {
         }
     }
 
-    /// Ends the running read, and computes when the next one may start. `bytes` is the size of the state, or `None` if
-    /// the read failed.
+    /// Records that the read of the Alertmanager's state has ended, and computes when the next one may start. `bytes`
+    /// is the size of the state, or `None` if the read failed.
     pub fn on_read(&mut self, bytes: Option<usize>, now: Instant) {
         let Some((began, _)) = self.reading.take() else { return };
 

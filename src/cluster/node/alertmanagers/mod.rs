@@ -34,14 +34,15 @@ use crate::cluster::{
     peers::{Peer, Peers, Status},
 };
 
-/// The maximum number of records that are forwarded as single packets. More go in a TCP batch, which waits
-/// `FORWARD_WAIT` for further records.
+/// The maximum number of records from one Alertmanager that are forwarded to the other members in a packet each. More
+/// go in a TCP batch, which waits `FORWARD_WAIT` for further records.
 const FORWARDED_PACKETS_MAX: usize = 8;
 const FORWARD_WAIT: Duration = Duration::from_millis(100);
-/// Under TLS, how long the batch is delayed that repeats a record already sent as a packet. There, a packet is lost
-/// only if its connection breaks, while each batch costs a TLS handshake.
+/// An urgent record goes to an Alertmanager twice: at once as a packet, and again in a TCP batch. Under TLS the batch
+/// waits this long, because each batch costs a TLS handshake, and a packet is lost only if its connection breaks.
 const TLS_BATCH_WAIT: Duration = Duration::from_secs(5);
-/// How long an address that no member advertises counts as reached after an Alertmanager answered there.
+/// How long an address counts as leading to a live Alertmanager after one answered there. This applies to addresses
+/// that no member advertises, as behind a NAT.
 const ALIAS_REACHED_FOR: Duration = Duration::from_secs(60);
 /// The time without an ack after which UDP to an Alertmanager counts as broken.
 const UDP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,8 +62,8 @@ pub(super) struct Alertmanagers {
     /// answer.
     aliases: BTreeMap<SocketAddr, Instant>,
     tcp_pings: Arc<Semaphore>,
-    /// This node's incarnation at the last [`Alertmanagers::advance`]. `live` holds the live Alertmanagers at that
-    /// time. Both serve to detect changes.
+    /// This node's memberlist incarnation at the last [`Alertmanagers::advance`], kept to detect that it has changed.
+    /// `live` is kept likewise for the set of live Alertmanagers.
     incarnation: u32,
     live: BTreeSet<(String, SocketAddr)>,
     is_mixed: bool,
@@ -154,7 +155,7 @@ impl Alertmanagers {
     }
 
     /// Starts fetching and merging the state of each Alertmanager whose rate limit allows it. Each read holds a clone
-    /// of `guard` until it ends.
+    /// of `guard` until it ends, so that the caller can wait for all of them.
     pub fn read(&mut self, reason: ReadReason, guard: &ReadGuard, now: Instant) {
         for (&to, link) in &mut self.links {
             match link.read(reason, guard, now) {
@@ -271,8 +272,8 @@ impl Alertmanagers {
         self.current(peers, now).map(|remote| self.member(remote, now)).collect()
     }
 
-    /// Returns the Alertmanagers that are no longer members, but that the others may still count for their positions.
-    /// See [`View::replaced`](crate::cluster::View::replaced).
+    /// Returns the names of the Alertmanagers that have left or been replaced, but that the other Alertmanagers may
+    /// still count when they compute their peer positions. See [`View::replaced`](crate::cluster::View::replaced).
     pub fn replaced(&self, peers: &Peers, now: Instant) -> Vec<String> {
         let is_member =
             |name: &str| peers.get(name).is_some() || self.current(peers, now).any(|member| member.node.name == name);
@@ -326,8 +327,8 @@ impl Alertmanagers {
         }
     }
 
-    /// Adds a link for each Alertmanager that has become live, and removes the links of those that are gone. Returns
-    /// whether the set of live Alertmanagers has changed.
+    /// Creates a send queue (`Link`) for each Alertmanager that has become live, and removes those of the Alertmanagers
+    /// that are gone. Returns whether the set of live Alertmanagers has changed.
     fn follow_members(&mut self, now: Instant) -> bool {
         let current = || self.member_table.live(now).map(|member| (&member.node.name, member.node.address));
         let changed = !current().eq(self.live.iter().map(|(name, address)| (name, *address)));
@@ -378,9 +379,9 @@ impl Alertmanagers {
         });
     }
 
-    /// Forwards `records`, which came from one Alertmanager, to all members, because an Alertmanager's own gossip
-    /// reaches three members at most. Carillon peers get only the records that go in packets. They get the rest after
-    /// their next comparison of state.
+    /// Forwards `records` from one Alertmanager to all other members, because an Alertmanager's own gossip reaches
+    /// three members at most. Carillon peers get them only if they are few and small enough for packets, and otherwise
+    /// catch up at their next comparison of state.
     fn forward(&mut self, mut records: Vec<Record>, transport: &mut Transport, now: Instant) {
         // If there is only one Alertmanager, the records came from it.
         let has_others = self.links.len() > 1;
