@@ -12,7 +12,8 @@ use std::{
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The value of [`REQUESTS`] when this thread last purged on request.
+    /// The value of the counter [`REQUESTS`] when this thread last returned its free memory on request. A higher count
+    /// means that a new request is pending.
     static ANSWERED: Cell<u64> = const { Cell::new(0) };
 }
 

@@ -10,10 +10,11 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How long a worker thread waits for a lock before another thread takes over its tasks.
 const LOCK_WAIT: Duration = Duration::from_millis(20);
-/// The number of steps below which `run_metered` treats work as free and does not count it.
+/// The estimated cost, in steps of some nanoseconds each, below which `run_metered` just runs the work and does not
+/// count it.
 const STEPS_FREE: u64 = 10_000;
-/// The number of counted steps after which a worker thread's other tasks are handed to another thread. That is about
-/// 20 ms of work if all of the steps are really taken.
+/// How many steps of work `run_metered` counts before it hands the worker thread's other tasks to another thread. The
+/// counts are upper bounds, and this many real steps take about 20 ms.
 const STEPS_BUDGET: u64 = 2_000_000;
 
 /// Limits the long computations to one per processor at a time. More would slow down each other and the other tasks.
@@ -21,9 +22,11 @@ static PERMITS: LazyLock<Permits> =
     LazyLock::new(|| Permits::new(std::thread::available_parallelism().map_or(1, usize::from)));
 
 thread_local! {
-    /// Whether this thread holds one of the `PERMITS`.
+    /// Whether this thread holds one of the `PERMITS` for long computations. A nested call must not wait for a second
+    /// one.
     static HAS_PERMIT: Cell<bool> = const { Cell::new(false) };
-    /// The number of steps that this thread has counted since it last handed its tasks to another thread.
+    /// The steps of work that `run_metered` has counted on this thread since it last handed the thread's tasks to
+    /// another.
     static STEPS: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -73,11 +76,11 @@ pub fn run<T>(work: impl FnOnce() -> T) -> T {
     })
 }
 
-/// Runs `work`, which may or may not be slow: it takes at most `steps` steps of some nanoseconds each, and usually far
-/// fewer.
+/// Runs `work`, which may or may not be slow, without stalling other tasks for long. `steps` is an upper bound of its
+/// cost, in steps of some nanoseconds each. The real cost is usually far lower.
 ///
-/// Each time the steps add up to a budget, the worker's other tasks are offered to another thread. If `work` is slow,
-/// that thread takes them, and the rest of the caller's loop delays no other task.
+/// Each time a thread's `steps` add up to `STEPS_BUDGET`, its other tasks are offered to another thread. If `work` is
+/// slow, that thread takes them, and the rest of the caller's loop delays no other task.
 pub fn run_metered<T>(steps: u64, work: impl FnOnce() -> T) -> T {
     if steps < STEPS_FREE {
         return work();
@@ -104,8 +107,8 @@ pub fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.try_read_for(LOCK_WAIT).unwrap_or_else(|| hand_over(|| lock.read()))
 }
 
-/// Runs `work` while another thread takes over this worker's other tasks. It does not wait for a permit, because the
-/// caller may hold locks. The runtime's thread pool bounds the number of threads.
+/// Runs `work` while another thread takes over this worker's other tasks. Unlike [`run`], it does not wait for a free
+/// processor, because the caller may hold locks. The runtime's thread pool bounds the number of threads.
 fn hand_over<T>(work: impl FnOnce() -> T) -> T {
     if is_worker() { tokio::task::block_in_place(work) } else { work() }
 }

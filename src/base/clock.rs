@@ -51,7 +51,7 @@ struct Shared {
 }
 
 impl Correction {
-    /// Sets the offset. An offset of more than about 292 years is ignored.
+    /// Sets the offset that is added to the wall clock. An offset of more than about 292 years is ignored.
     pub fn set(&self, correction: TimeDelta) {
         if let Some(nanos) = correction.num_nanoseconds() {
             self.0.nanos.store(nanos, Ordering::Relaxed);
@@ -66,8 +66,8 @@ impl Correction {
 
     /// Returns the offset to add to the machine's wall time `own`.
     ///
-    /// Returns zero once the machine's clock has jumped to the corrected time. Otherwise the time would be wrong by as
-    /// much in the other direction until the peers' clocks are measured again.
+    /// Returns zero once the machine's clock has been fixed, that is, has jumped to the corrected time. Adding the
+    /// offset would then make the time wrong until the peers' clocks are measured again.
     fn at(&self, own: Time, monotonic: impl FnOnce() -> Instant) -> TimeDelta {
         let correction = self.get();
         if correction.abs() <= CLOCK_STEP * 2 {
@@ -104,7 +104,7 @@ enum Source {
     },
 }
 
-/// The instant at which tokio's timer wheel started. [`Clock::coarse`] aligns its grid to it.
+/// The instant at which tokio's timer wheel started. [`Clock::coarse`] rounds timers to fixed steps from this instant.
 static TIMERS_BEGAN: OnceLock<Instant> = OnceLock::new();
 
 /// Records when tokio's timers started. Call this right after the runtime has been built, or else [`Clock::coarse`]
@@ -125,8 +125,8 @@ impl Clock {
     /// timer that is not due at the edge of a slot wakes the process twice: to move it to a finer slot, and to fire it.
     #[must_use]
     pub fn coarse(&self, at: Instant) -> Instant {
-        /// The margin by which each grid point is moved earlier. Tokio's timer wheel started slightly before `began`,
-        /// and rounds up to whole milliseconds.
+        /// The margin by which a rounded deadline is moved earlier, so that it does not miss its slot in tokio's timer
+        /// wheel. The wheel started slightly before the recorded time, and rounds up to whole milliseconds.
         const TICK: Duration = Duration::from_millis(1);
 
         let began = match &self.source {

@@ -23,16 +23,16 @@ pub const NETWORK_DELAY: TimeDelta = TimeDelta::seconds(1);
 /// The maximum difference between the times at which different nodes receive the same post. Prometheus posts to all
 /// nodes at once.
 pub const ONE_POST: TimeDelta = TimeDelta::milliseconds(500);
-/// The time after this node's last post of an alert from which a post that a peer got is certainly a different one. The
-/// margin over [`ONE_POST`] keeps a slow node from being mistaken for a sign of a load balancer, which sends each post
-/// to only one node.
+/// How much later than this node a peer must have received a post of an alert for it to be certainly another post. Such
+/// posts indicate a load balancer, which sends each post to only one node. The margin over [`ONE_POST`] keeps a slow
+/// node from giving that impression.
 pub const LATER_POST: TimeDelta = TimeDelta::milliseconds(750);
 /// The largest jump of the wall clock against the monotonic clock that does not count as the clock having been set.
 pub const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
 /// How far the wall clock, which times the flushes, may drift from the monotonic clock within one `group_interval`.
 pub const CLOCK_DRIFT: Duration = Duration::from_millis(100);
-/// How far this node's clock must be ahead of a peer's before the lead is taken into account. A smaller lead cannot
-/// make a firing alert look expired.
+/// How far this node's clock must be ahead of a peer's before the expiry of alerts allows for the difference. A smaller
+/// lead cannot make a firing alert look expired.
 pub const CLOCK_LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
 /// The difference from which one of two clocks is plainly wrong. A timestamp that is further in the future is not
 /// trusted.
@@ -43,25 +43,25 @@ pub const CLOCK_WRONG: TimeDelta = TimeDelta::minutes(3);
 /// How far the clock of a script that posts alerts may be ahead. A posted `endsAt` that is at most this far in the
 /// future can still resolve an alert that would otherwise fire for long.
 pub const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
-/// The age up to which a posted `endsAt` resolves everything that was posted before it. An older resolution may have
-/// been overtaken by the next firing. That is ruled out only if the sender is known to change `startsAt` between posts,
-/// or posts a more distant `endsAt` than Prometheus does.
+/// How far in the past a posted `endsAt` may be and still certainly resolve the alert. An older one may be a late
+/// message, and the alert may have fired again since. That is ruled out only if the client is known to change
+/// `startsAt` between posts, or posts a more distant `endsAt` than Prometheus does.
 pub const BACKDATED_MAX: TimeDelta = TimeDelta::seconds(10);
 /// How long Prometheus repeats the post of a resolved alert, plus the time that the last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-/// How long after its resolution an alert counts as recently ended. Senders repeat a resolution for this long, so a log
-/// entry remembers more of the alerts that left its group within this time.
+/// How long after its resolution an alert counts as recently ended. Prometheus repeats a resolution for this long, so a
+/// notification log entry remembers more of these alerts than of those that ended earlier.
 pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
-/// The longest lifetime (from a post to its `endsAt`) for which an alert's frequent refreshes stay in memory and are
-/// not written. That is safe, because after a restart or the loss of a peer, a stale `endsAt` resolves nothing for the
-/// longer time [`HOLD`].
+/// An alert whose `endsAt` is at most this far ahead is posted often, so its refreshes are not written to disk. That is
+/// safe: after a restart or the loss of a peer, a stale `endsAt` resolves nothing for the longer time [`HOLD`].
 pub const SHORT_LIFETIME: TimeDelta = TimeDelta::minutes(10);
-/// The lifetime (from a post to its `endsAt`) above which an alert still counts as firing after a restart without a new
-/// post. The sender of an alert that ends "in an hour" may not post it again before then.
+/// An alert whose `endsAt` is more than this long after its last post still counts as firing after a restart, without a
+/// new post. A client that posts an alert ending "in an hour" may not post it again before then.
 pub const LONG_LIFETIME: TimeDelta = TimeDelta::minutes(59);
-/// The amount by which a refresh must extend an alert's `endsAt` to be worth a write.
+/// The amount by which a repeated post must extend an alert's `endsAt` to be worth writing to disk.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
-/// How long before its copy of an alert expires a node asks its peers for a later post, at the latest.
+/// How long before an alert expires on this node, at the latest, the node asks its peers whether they got a later post
+/// of it.
 pub const FETCH_BEFORE_END: Duration = Duration::from_secs(5);
 
 // Restarts and pauses
@@ -76,7 +76,8 @@ pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 /// restarting, or may reach only a peer that is unreachable from here. After a restart, Prometheus waits up to ten
 /// minutes before it fires again.
 pub const HOLD: Duration = Duration::from_secs(15 * 60);
-/// The maximum time between two heartbeats, by which the process detects that it was paused.
+/// The maximum time between two heartbeats, which are clock readings that a task takes regularly. A much longer gap
+/// between two of them shows that the process did not run.
 pub const HEARTBEAT: Duration = Duration::from_millis(750);
 /// The gap between two heartbeats above which the process counts as having been paused.
 pub const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -92,34 +93,36 @@ pub const POSTS_FIRST: Duration = Duration::from_millis(50);
 /// How long notifications wait after a process pause, so that the cluster's task can notice the pause too and begin to
 /// catch up with the peers.
 pub const AFTER_PAUSE: Duration = Duration::from_millis(500);
-/// The maximum time that flushes wait for the peers' alerts after a start or pause, before the node asks the peers for
-/// their groups' flush times.
+/// The maximum time that flushes wait for the peers' alerts to arrive, after a start or a pause of the process. The
+/// node then goes on to ask the peers when they flush each group.
 pub const CATCH_UP_SETTLE_MAX: Duration = Duration::from_secs(2);
-/// How long flushes wait for the peers to report their groups' flush times. The times of a peer whose clock differs by
-/// more than this are ignored too.
+/// How long flushes wait for the peers to report when they flush each group, so that this node can adopt those times.
+/// The report of a peer whose clock differs by more than this is ignored.
 pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
 /// The maximum time after a start in which a node searches for peers that stale DNS answers may hide. Kubernetes caches
 /// an answer for 30 s, and the rest is for the next lookup and the state exchange.
 pub const SEARCH_MAX: Duration = Duration::from_secs(35);
-/// The interval at which a notification that waits for the search for peers checks whether the search is over.
+/// While a starting node still searches for peers, a notification may wait for that. It checks at this interval whether
+/// the search is over.
 pub const SEARCH_CHECK: Duration = Duration::from_secs(1);
 
 // Flushes
 
 /// The difference below which two flush times count as the same flush.
 pub const SAME_FLUSH: TimeDelta = TimeDelta::seconds(1);
-/// The time after its flush within which a notification counts as sent on time. It covers the wait for this node's
-/// position, and asking the peers.
+/// The time after its flush within which a notification counts as sent on time. It covers the wait for this node's peer
+/// position, and for the peers to agree that this node sends.
 pub const ON_TIME: Duration = Duration::from_secs(5);
 /// How long a resolved alert is kept while its resolution cannot be delivered. It is then dropped, so that a dead
 /// receiver cannot fill the memory.
 pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 
-/// The equivalent of [`END_DUE_MAX`] for the test alerts of `carillonctl drill`. No drill waits longer for
-/// notifications, and the silence that a drill leaves behind outlasts this time.
+/// How long a resolved test alert of `carillonctl drill` is kept while its resolution cannot be delivered, in place of
+/// [`END_DUE_MAX`]. No drill waits longer for notifications, and the silence that a drill leaves behind outlasts this
+/// time.
 pub const DRILL_END_DUE_MAX: TimeDelta = TimeDelta::hours(2);
-/// The maximum time for which a resolved alert is stored and replicated because an outdated copy of it, on an absent
-/// node or in a backup, would still fire.
+/// The maximum time for which a resolved alert is kept and replicated in order to override outdated copies of it. Such
+/// a copy, on an absent node or in a backup, would still fire.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 // Which node sends
@@ -130,54 +133,57 @@ pub const POSITION_STEP_MAX: Duration = Duration::from_secs(2);
 /// How long a node waits for its peers' answers when it asks them before notifying. A dead peer delays a notification
 /// by no more than this.
 pub const QUESTION_LIMIT: Duration = Duration::from_secs(1);
-/// The timeout for a question that a node forwards to a third node. It is half of [`QUESTION_LIMIT`], so that the
-/// answer still reaches the asking node in time.
+/// Before notifying, a node asks its peers for consent, and a peer may forward that request to a third node. This is
+/// the timeout of the forwarded request. It is half of [`QUESTION_LIMIT`], so that the answer still arrives in time.
 pub const FORWARD_LIMIT: Duration = Duration::from_millis(500);
 /// How long a node waits after a peer has won the right to send a notification several times in a row. The wait keeps
 /// two nodes from asking in lockstep for ever.
 pub const ROUNDS_PAUSE: Duration = Duration::from_secs(1);
-/// How long a node waits before it asks again, after a peer has answered "no" although no node is known to be sending.
+/// How long a node waits before it asks again for consent to send a notification, after a peer has refused although no
+/// node is known to be sending it.
 pub const WAIT_AFTER_NO: Duration = Duration::from_secs(1);
-/// The difference in start time below which two claims of a peer (its statements that it is asking or sending) belong
-/// to the same attempt.
+/// Peers report when they began an attempt to send a notification. Two reports from one peer belong to the same attempt
+/// if their start times differ by less than this.
 pub const SAME_ATTEMPT: Duration = Duration::from_secs(1);
-/// The interval at which a node repeats its claims (its statements that it is asking or sending), to show that it is
-/// still alive.
+/// The interval at which a node repeats its claims, to show that it is still alive. A claim tells the peers that the
+/// node is sending a notification, or asking for their consent to send it.
 pub const CLAIM_RENEWAL: Duration = Duration::from_secs(1);
-/// The time after which a peer's claim (its statement that it is asking or sending) expires unless it is renewed.
+/// The time after which a peer's claim expires unless it is renewed. A claim says that the peer is sending a
+/// notification, or asking for consent to send it.
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// How long a claim to send a notification stays valid beyond the request's time limit, so that the sending node can
-/// report how the request ended.
+/// How long after its request to a receiver has timed out a node still has the sole right to send that notification.
+/// The extra time lets it tell its peers how the request ended.
 pub const CLAIM_OVERDUE: Duration = Duration::from_secs(10);
-/// How long after a peer was declared down it is still asked before a notification.
+/// How long after a peer was declared down this node still asks it for consent before sending a notification.
 pub const RECENTLY_LOST: Duration = Duration::from_secs(2);
-/// How long after its last claim (its statement that it is asking or sending) an unreachable peer is still asked before
-/// a notification.
+/// How long this node still asks an unreachable peer for consent to send a notification. It counts from the peer's last
+/// announcement that it is sending that notification, or about to.
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
-/// How long after its start the request of a node that has died may still be accepted by the receiver, by assumption.
+/// If a node dies while sending a notification, the receiver may still accept the request. This is assumed possible for
+/// at most this long after the request began.
 pub const ORPHANED_REQUEST_AGE_MAX: Duration = Duration::from_secs(60);
 /// The age below which a change of a silence may not have reached all peers yet.
 pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
-/// How long after the time at which an Alertmanager would send this node stops waiting for its peers and sends. That is
-/// enough to ask the peers, even if one of them is dead or has just asked too.
+/// How long this node waits for its peers' consent to a notification, beyond the time at which an Alertmanager would
+/// send it. It then sends anyway. The time suffices to ask the peers, even if one is dead or wants to send too.
 pub const SEND_DEADLINE_SLACK: Duration = Duration::from_secs(6);
-/// The shorter [`SEND_DEADLINE_SLACK`] for a process that is paused again and again. It leaves time to ask the peers
-/// only once.
+/// How long this node waits for its peers' consent to a notification if its process is paused again and again. It
+/// replaces the longer [`SEND_DEADLINE_SLACK`], and leaves time to ask the peers only once.
 pub const SEND_DEADLINE_SLACK_STARVED: Duration = Duration::from_secs(1);
 
 // Requests and retries
 
-/// The maximum time that an attempt waits for one of its integration's slots for concurrent attempts, so that groups
-/// whose requests hang do not delay the others.
+/// The maximum time that an attempt to notify waits because its integration already runs the maximum number of
+/// concurrent attempts. It then starts anyway, so that groups whose requests hang do not delay the others.
 pub const SLOT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The initial timeout for setting up a connection: DNS lookup, TCP, proxy and TLS together. Nothing has been sent when
 /// it expires, so a retry is safe.
 pub const CONNECT_FIRST: Duration = Duration::from_secs(5);
-/// The timeout for setting up a connection if the node lets a peer try to send in the meantime. If it gave up after
-/// [`CONNECT_FIRST`], nodes that all connect slowly would fail one after the other.
+/// The timeout for connecting to a receiver in a cluster, where a peer may try to send while this node still connects.
+/// If each node gave up after [`CONNECT_FIRST`], nodes that all connect slowly would fail one after the other.
 pub const CONNECT_PATIENT: Duration = Duration::from_secs(30);
-/// The interval at which a running notification request is checked. A notification that has waited longer than this for
-/// memory is also built again from current data.
+/// The interval at which a running request to a receiver is checked, for example for whether a peer has delivered the
+/// notification. A notification that has waited longer than this for free memory is also rebuilt from current data.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(1);
 /// The time after which the first request for a notification is cancelled. It is long, because cancelling and retrying
 /// would send a slow receiver a duplicate.
@@ -185,11 +191,11 @@ pub const ATTEMPT_LIMIT: Duration = Duration::from_secs(60);
 /// The minimum time between an integration's own timeout and the cancellation of its request. The integration's timeout
 /// should fire first, because its error is more informative.
 pub const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
-/// The upper bound of an attempt's time limit, which doubles after each timeout. It applies at once when the whole
-/// message has been written to the receiver.
+/// The longest time limit for one attempt to notify. The limit doubles up to this after each timeout, and rises to it
+/// at once when the whole message has been written to the receiver.
 pub const ATTEMPT_LIMIT_MAX: Duration = Duration::from_secs(600);
-/// The minimum age of a request before it is cancelled in order to send newer alerts, however short `group_interval`
-/// is.
+/// The minimum age of a request to a receiver before it is cancelled in order to send newer alerts, however short
+/// `group_interval` is.
 pub const CUT_OFF_AFTER_MIN: Duration = Duration::from_secs(10);
 /// The minimum wait between two attempts, because the receiver may still be handling the previous request.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -197,7 +203,7 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
 /// The maximum of the exponential backoff, as in Alertmanager. [`LONGEST_WAIT`] then caps the wait further.
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(60);
-/// The bounds of the longest wait between two attempts. Within them, that wait is a fraction of `group_interval`, so
+/// The range for the cap on the backoff between two attempts to notify. The cap is a fraction of `group_interval`, so
 /// that a recovered receiver is notified no later than with a backoff that restarts at each flush.
 pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
 /// The longest `Retry-After` that is honoured for a rate limit. For other errors it is honoured only up to the lower
@@ -212,19 +218,20 @@ pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
 /// Replaces [`RECIPIENT_WAIT`] if the SMTP server says that the deferral will pass. Greylisting often lasts for five
 /// minutes.
 pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
-/// The interval at which a pending notification whose alerts were muted after their flush checks whether they are still
-/// muted.
+/// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
+/// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
-/// The time between two retries to a failing integration, for notifications that can wait and so take turns in probing
-/// it. A receiver that is down for days thus gets few requests.
+/// The time between two retries of non-urgent notifications to a failing integration. All of them share this one rate,
+/// so a receiver that is down for days gets few requests.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);
 /// The minimum time for which the notification of one flush is retried, however short `group_interval` is. Alertmanager
 /// has the same minimum.
 pub const EPISODE_MIN: Duration = Duration::from_secs(10);
-/// How long after a peer's announced retry time that peer is still assumed to be retrying. It covers the longest
-/// `Retry-After` and the turns of the other nodes.
+/// A peer that failed to send a notification announces when it will retry. It is assumed to be retrying for this long
+/// after that time, which covers the longest `Retry-After` and the other nodes' attempts in between.
 pub const RETRIES_WITHIN: Duration = Duration::from_secs(75);
-/// How long a node's failure to send a notification is remembered after its announced retry time.
+/// How long the cluster remembers that a node failed to send a notification, counted from the time at which that node
+/// said it would retry.
 pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
 // Beside Alertmanagers
@@ -234,7 +241,8 @@ pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
 /// The longest time that an Alertmanager is assumed to wait for its position. Its notification shows the alerts as they
 /// were before that wait.
 pub const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
-/// How long after the Alertmanagers' flush this node's flush may run and still count as the same one.
+/// In a cluster with Alertmanagers, how long after their flush of a group this node's flush may run and still count as
+/// the same flush.
 pub const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 const _: () = {

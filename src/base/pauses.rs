@@ -24,13 +24,15 @@ pub struct Pauses {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The monotonic time and the wall time of the last heartbeat, or `None` before the first.
+    /// The monotonic time and the wall time at which the process last noted that it was running (a heartbeat), or
+    /// `None` before the first time.
     beat: Option<(Instant, Time)>,
-    /// When the last pause began and ended, or `None` if there has been none.
+    /// When the last pause, a time in which the process did not run, began and ended. `None` if there has been none.
     last: Option<(Instant, Instant)>,
-    /// Whether the last pause began soon after the previous one had ended.
+    /// Whether the last pause of the process began soon after the previous one had ended, as when it is starved of CPU.
     is_repeated: bool,
-    /// The wall time since which posts of alerts may have been lost, until [`Pauses::take_missed_posts`] takes it.
+    /// The wall time since which posts of alerts may have been lost because the process was paused. `None` if there was
+    /// no such pause, or [`Pauses::take_missed_posts`] has reported it.
     missed_since: Option<Time>,
 }
 
@@ -40,13 +42,14 @@ impl Pauses {
         Pauses { clock: clock.clone(), state: Arc::default(), woken: Arc::default() }
     }
 
-    /// Records a heartbeat. After the first call it must be called at least every [`HEARTBEAT`], or the gap may count
-    /// as a pause.
+    /// Notes that the process is running now (a heartbeat). After the first call it must be called at least every
+    /// [`HEARTBEAT`], or the gap may count as a pause of the process.
     pub fn beat(&self) {
         self.with_checked_state(|state, now| state.beat = Some(now));
     }
 
-    /// Records a heartbeat every [`HEARTBEAT`], for as long as the future is polled.
+    /// Notes every [`HEARTBEAT`] that the process is running, for as long as the future is polled. Gaps then reveal
+    /// pauses.
     pub async fn keep_beating(self) {
         loop {
             self.beat();

@@ -9,8 +9,8 @@ use std::sync::{
 use tokio::sync::watch;
 
 static FIRST_DEATH: LazyLock<watch::Sender<Option<Death>>> = LazyLock::new(|| watch::Sender::new(None));
-/// Whether the server has begun to serve. Until then, a task may end without being reported, because a node may be
-/// closed and opened again under another name.
+/// Whether the server has begun to serve. Until then, an essential task may end without making the process exit,
+/// because the start may stop the node and start it again under another name.
 static IS_SERVING: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]
@@ -32,7 +32,8 @@ impl Drop for Vital {
     }
 }
 
-/// Runs `task`, and makes the server exit if it panics. The task may end normally, for example with its owner.
+/// Runs `task`, and makes the server exit if it panics. The task may end normally, for example when its owner is
+/// dropped. `name` identifies it in the error.
 pub async fn vital<T>(name: &'static str, task: impl Future<Output = T>) -> T {
     let _vital = Vital(name);
     task.await

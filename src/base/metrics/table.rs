@@ -117,8 +117,8 @@ metrics! { |options|
     nflog_maintenance_total: IntCounter = counter("Maintenance runs over the notification log.");
     nflog_maintenance_errors_total: IntCounter = counter("Maintenance runs over the notification log that failed.");
 
-    /// This metric and the next three are exposed as `net_conntrack_dialer_conn_*`. Their label `dialer_name` is the
-    /// integration.
+    /// Counts the connections that integrations tried to open, by `dialer_name`, which is the integration. Like the
+    /// other `conntrack_*` fields, it is exposed as `net_conntrack_dialer_conn_*`.
     conntrack_attempted_total: IntCounterVec =
         counters(&["dialer_name"], "Connections that a receiver's client tried to open.");
     conntrack_established_total: IntCounterVec =

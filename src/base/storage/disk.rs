@@ -157,8 +157,8 @@ pub struct Directory {
     lock: Arc<Mutex<Option<Exclusion>>>,
 }
 
-/// The means of keeping other processes out: the locked directory, and a lease file if the volume's locks do not
-/// exclude everybody.
+/// What keeps other processes out of the data directory: its locked handle, and a lease file if the volume's locks do
+/// not exclude processes on every machine.
 type Exclusion = (File, Option<Lease>);
 
 impl Directory {
@@ -236,8 +236,8 @@ impl Directory {
         self.path.join(name)
     }
 
-    /// Runs `change` on the path of the file `name`. If that is denied because the file or its folder belongs to an
-    /// earlier user id, replaces the file or folder with a copy and runs `change` again.
+    /// Runs `change` on the path of the file `name`. If permission is denied because another user owns the file or its
+    /// folder, replaces that with a copy that this user owns, and runs `change` again.
     ///
     /// So only the directory has to be writable, as for Alertmanager, which always replaces its files.
     fn as_owner<T>(&self, name: &str, change: impl Fn(&Path) -> io::Result<T>) -> io::Result<T> {

@@ -20,7 +20,8 @@ use super::{
     queue::Batch,
 };
 
-/// The size of redb's page cache. It is small, because after the start only commits read pages.
+/// The size of redb's page cache. It is small, because once the records are loaded at the start, pages are read only in
+/// order to commit changes.
 const CACHE_BYTES: usize = 1 << 20;
 
 /// The size up to which the database file is never compacted. A larger file is compacted if it exceeds this size plus
@@ -91,11 +92,12 @@ pub(super) struct Engine {
     copy: Option<Database>,
     /// The position at which writing to the journal continues after the start.
     position: Position,
-    /// The number of the last journal frame that the database contains.
+    /// The sequence number of the last write-ahead journal frame whose changes the database contains.
     applied: u64,
     /// The changes that are durable in the journal, but not in the database yet.
     unapplied: BTreeMap<(Table, Box<[u8]>), Value>,
-    /// The number of the last journal frame whose changes are in `unapplied`.
+    /// The sequence number of the last write-ahead journal frame whose changes were collected (in `unapplied`) for the
+    /// next database commit.
     last_frame: u64,
     closed: bool,
     reports: Arc<Reports>,
@@ -103,7 +105,7 @@ pub(super) struct Engine {
 
 struct Damage {
     reason: String,
-    /// Whether the old file is kept for inspection.
+    /// Whether the damaged database file is kept under another name for inspection when it is rebuilt.
     keep: bool,
 }
 
@@ -262,8 +264,8 @@ impl Engine {
         newer.try_for_each(|(key, value)| take_value(key, value, take))
     }
 
-    /// Reports that `part` of a damaged database could not be read, and lets the start go on. If the file has passed
-    /// its integrity check, the disk is at fault instead, and an error is returned.
+    /// Handles `error` from reading `part` of the database at the start. If the file is known to be damaged, the loss
+    /// is reported and the start goes on. Otherwise the disk is at fault, and an error is returned.
     fn report_loss(&self, part: &str, error: &EngineError) -> Result<(), OpenError> {
         let path = self.disk.path_of(DATABASE);
         if self.damage.is_none() {
@@ -416,8 +418,8 @@ impl Engine {
     }
 }
 
-/// Converts a `redb::Error` back to a more specific error, for the cases that `classify` needs. redb itself converts
-/// only in the other direction.
+/// Converts redb's general `Error` back to the specific error type, so that `classify` can tell why the database did
+/// not open. redb itself converts only in the other direction.
 trait FromAny {
     fn from_any(error: redb::Error) -> Self;
 }

@@ -142,8 +142,8 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
     contents
 }
 
-/// Whether `bytes` start with the damaged remains of the frame `number`. That is so if either its number or all the
-/// rest of it is intact.
+/// Whether `bytes` start with a damaged journal frame that had the sequence number `number`. It is recognized if either
+/// the stored number is right, or the rest of the frame passes its checksum.
 fn was_frame(bytes: &[u8], number: u64) -> bool {
     bytes
         .split_first_chunk::<8>()
@@ -220,13 +220,15 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     if is_changed { file.sync_data() } else { Ok(()) }
 }
 
-/// How much of a batch of changes has been written to the journal.
+/// Says whether a batch of changes is completely in the journal, so that a sync makes it durable, and up to which
+/// frame.
 #[derive(Default)]
 pub(super) struct Journaled {
     /// The journal file, whose sync makes the batch durable. `None` if a change could not be written to the journal, so
     /// that a database commit is needed.
     pub file: Option<Arc<dyn StorageBackend>>,
-    /// The number of the last frame. The changes of all frames up to it have been taken from the queue.
+    /// The sequence number of the last frame written to the journal. The changes of all frames up to it are in this
+    /// batch or an earlier one.
     pub number: u64,
 }
 
@@ -313,8 +315,8 @@ impl Journal {
         true
     }
 
-    /// Returns how much of the current batch is in the journal, and begins a new batch. Call it once all changes to
-    /// silences and log entries have been taken from the queue.
+    /// Ends the current batch of changes, and returns whether all of it is in the journal, and up to which frame. Call
+    /// it once all changes to silences and log entries have been taken from the write queue.
     pub fn take(&mut self) -> Journaled {
         let has_gap = std::mem::take(&mut self.has_gap);
         let file = if has_gap { None } else { self.file.clone() };

@@ -81,8 +81,8 @@ impl Drop for Lease {
     }
 }
 
-/// Whether the volume of the regular file `file` supports both kinds of locks that the database takes. A lock that
-/// another process holds also counts as support.
+/// Whether the volume of the regular file `file` supports both whole-file and byte-range locks, which the database
+/// takes. A lock that another process holds also counts as support.
 pub(super) fn can_lock(file: File) -> bool {
     if matches!(file.try_lock_shared(), Err(TryLockError::Error(_))) {
         return false;

@@ -21,7 +21,7 @@ pub struct MemoryDisk(Arc<Mutex<Image>>);
 
 #[derive(Clone, Debug, Default)]
 struct Image {
-    /// Two slots for database files: the one in use, and the one that is to replace it.
+    /// The two simulated database files: the one in use, and the one that is to replace it.
     databases: [FileImage; 2],
     /// The index in `databases` of the database in use.
     current: usize,
@@ -30,7 +30,7 @@ struct Image {
     /// The number of power losses so far. Files that were opened before the last one return errors.
     cycle: u64,
     failure: Option<io::ErrorKind>,
-    /// The number of writes that still succeed before `failure` applies.
+    /// The number of writes that still succeed before the simulated disk begins to fail with the error in `failure`.
     writes_before_failure: u64,
 }
 
@@ -106,8 +106,8 @@ impl MemoryDisk {
         }
     }
 
-    /// Creates an empty database in `slot`. It is built on another disk and copied here when it is complete, so that a
-    /// failure leaves no partial file.
+    /// Creates an empty database as the database file with the index `slot`. It is built on another disk and copied
+    /// here when it is complete, so that a failure leaves no partial file.
     fn make_database(&self, builder: &Builder, slot: usize) -> Result<(), DatabaseError> {
         let aside = MemoryDisk::new();
         builder.create_with_backend(aside.handle(Which::Database(0)))?.close()?;
@@ -162,7 +162,8 @@ impl FileImage {
         FileImage { synced: Some(bytes.clone()), bytes: Some(bytes), unsynced: Vec::new() }
     }
 
-    /// Simulates a loss of power: keeps the unsynced pieces that `survives` picks, and drops the others.
+    /// Simulates a loss of power for this file. `survives` decides for each sector that was written since the last sync
+    /// whether it is kept.
     fn apply_power_loss(&mut self, survives: &mut impl FnMut() -> bool) {
         if self.bytes.is_none() {
             return;

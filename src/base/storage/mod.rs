@@ -78,7 +78,7 @@ pub trait Record: Send + Sync {
     fn encode(&self, out: &mut Vec<u8>);
 }
 
-/// The new value of a key.
+/// What a write stores under a key: bytes, a record that is encoded later, or the deletion of the key.
 #[derive(Clone)]
 pub enum Value {
     Bytes(Box<[u8]>),

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::base::shrink::shrink;
 
-/// The maximum size of the queue in bytes, which is reached only while the disk fails. A table that then loses a change
-/// is rewritten from memory when the disk works again.
+/// The maximum size of the write queue in bytes, which is reached only while the disk fails. Further changes are
+/// dropped, and their table is rewritten from memory when the disk works again.
 const BYTES_MAX: usize = 64 << 20;
 /// The estimated memory that a queued change takes in addition to its key and value.
 const RECORD_OVERHEAD: usize = 96;
@@ -28,7 +28,8 @@ pub(super) type Waiter = oneshot::Sender<Result<(), WriteError>>;
 pub(super) struct Batch {
     /// The changed records, sorted by table and key.
     pub changes: Vec<(Table, Box<[u8]>, Value)>,
-    /// The tables that have lost changes, and have to be rewritten entirely from memory.
+    /// The tables that have to be rewritten entirely from memory, for example because changes to them were dropped from
+    /// a full queue.
     pub stale: Vec<Table>,
     pub waiters: Vec<Waiter>,
     /// The changes to silences and log entries that are not in the journal yet.
@@ -108,7 +109,7 @@ impl Queue {
         self.flushers.push(waiter);
     }
 
-    /// Takes all waiters, to report a failure to them.
+    /// Takes the reply channels of all callers that wait for their writes, so that a failure can be reported to them.
     pub fn take_waiters(&mut self) -> Vec<Waiter> {
         let mut waiters = std::mem::take(&mut self.waiters);
         waiters.append(&mut self.flushers);

@@ -22,8 +22,8 @@ use crate::base::{
 
 /// How long changes to alerts are delayed, so that several share one transaction.
 const ALERTS_DELAY: Duration = Duration::from_millis(100);
-/// The maximum number of alerts in a batch that goes into the journal, where they cost a page or two. More are worth a
-/// database transaction.
+/// The maximum number of changed alerts that are written to the journal in one batch, where they take a page or two. A
+/// batch with more goes into the database instead.
 const JOURNALED_ALERTS_MAX: usize = 32;
 /// How long the journal's sync is delayed after a log entry, so that several entries share one sync. The entries are
 /// already written by then, and survive the end of the process. After a loss of power, the notifications of the last
@@ -39,7 +39,7 @@ pub(super) struct Shared {
     wake: Condvar,
     /// Tells the timer task to start the delay after which the alerts are written, or a failed write is retried.
     start_timer: Notify,
-    /// Tells the timer task to end its delay at once.
+    /// Tells the timer task to stop delaying, so that queued alerts are written, or a failed write is retried, at once.
     skip_delay: Notify,
     /// The write-ahead journal. It is closed while writes to the disk fail.
     journal: Mutex<Journal>,
@@ -58,17 +58,18 @@ pub(super) struct Shared {
 struct State {
     queue: Queue,
     unwritten: Unwritten,
-    /// Whether the delay has ended, so that the alerts are to be written or a failed write is to be retried.
+    /// Whether it is time to write the queued alerts, or to retry a failed write. Both wait for a delay first.
     due: bool,
-    /// Whether a caller waits for a silence or a flush, so that the writer must not delay the sync for more log
-    /// entries.
+    /// Whether a caller waits for a silence, or for the whole queue, to reach the disk. The writer must then sync at
+    /// once, and not wait for more notification log entries.
     is_awaited: bool,
-    /// Whether the writer is currently delaying a sync to collect more log entries.
+    /// Whether the writer is currently delaying the journal's sync, to collect more notification log entries.
     is_batching: bool,
     /// Why the last commit failed, or `None` if it succeeded.
     degraded: Option<Arc<str>>,
     failures: u32,
-    /// Whether the last batch held only silences and log entries, and no alerts.
+    /// Whether the last batch that was written held no alerts. The next batch may then include them, so that silences
+    /// and log entries cannot starve them.
     urgent_last: bool,
     /// Whether [`super::Store::shrink`] has asked for the database file to be compacted.
     wants_shrinking: bool,
@@ -201,8 +202,8 @@ impl Shared {
         state
     }
 
-    /// Runs the timer task, which marks alerts and retries as due once their delay has passed. In task mode, it also
-    /// does the writer's work.
+    /// Runs the task that times the delay before alerts are written or a failed write is retried. In
+    /// [`WriterMode::Task`], which has no writer thread, it also does the writing.
     async fn run_timer(self: Arc<Self>) {
         loop {
             self.start_timer.notified().await;
@@ -223,7 +224,8 @@ impl Shared {
         }
     }
 
-    /// Wakes the writer's thread or, in task mode, writes everything that is ready.
+    /// Wakes the writer's thread. In [`WriterMode::Task`], which has no such thread, it writes the changes that are
+    /// ready.
     fn write_ready(&self) {
         if self.mode == WriterMode::Thread {
             self.wake.notify_one();
