@@ -68,8 +68,8 @@ pub fn is_plain(text: &[u8]) -> bool {
     found == [0; 16]
 }
 
-/// Sets the flag in `found` for each position of `block` that may need an escape. The flags stay separate, because
-/// reducing every block to one flag would cost more than the comparisons.
+/// Sets `found[i]` if `block[i]` may need a JSON escape, and leaves the other flags unchanged. One flag per position is
+/// faster than reducing every block to a single flag.
 #[inline]
 #[allow(clippy::needless_range_loop, reason = "indexes two arrays")]
 fn mark_special(block: &[u8; 16], found: &mut [u8; 16]) {
@@ -84,7 +84,8 @@ const fn is_special(b: u8) -> bool {
     (b < 0x20) | (b == b'"') | (b == b'\\') | (b == b'<') | (b == b'>') | (b == b'&') | (b == 0xE2)
 }
 
-/// [`is_special`] as a table, which is faster for single bytes.
+/// Says for each byte whether a character that starts with it may need a JSON escape. For single bytes this is faster
+/// than calling [`is_special`].
 const SPECIAL: [bool; 256] = {
     let mut table = [false; 256];
     let mut byte = 0;
@@ -133,8 +134,8 @@ fn push_char(out: &mut impl Buffer, c: char, escape_html: bool) {
     }
 }
 
-/// Go's `HTMLEscape`: adds the default escapes to finished JSON. The value stays the same, since the escaped characters
-/// can only occur inside strings.
+/// Escapes `<`, `>`, `&`, U+2028 and U+2029 in the serialised `json`, as Go's `HTMLEscape` does. The JSON value stays
+/// the same, since these characters can only occur inside strings.
 #[must_use]
 pub fn escape_html(json: &str) -> Cow<'_, str> {
     if !json.contains(HTML_UNSAFE) {

@@ -108,7 +108,8 @@ pub struct Url {
     fragment: String,
 }
 
-/// Why a text is not a URL. The text itself is repeated only by [`UrlError::with_text`].
+/// Why a text is not a valid URL. The message quotes at most the faulty part, because the URL may be a secret.
+/// [`UrlError::with_text`] gives a message with the URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UrlError {
     #[error("net/url: invalid control character in URL")]
@@ -244,7 +245,7 @@ impl Url {
     }
 }
 
-/// Whether a parameter of this name is likely to hold a secret.
+/// Whether a query parameter called `name` is likely to hold a secret, such as a token or a password.
 #[must_use]
 pub fn names_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
@@ -401,7 +402,7 @@ fn validate_host(host: &str) -> Result<(), UrlError> {
     Ok(())
 }
 
-/// Checks the escape at the start of `text`, and that the byte it encodes is `allowed`.
+/// Checks that `text` starts with a valid percent escape such as `%2F`, and that `allowed` accepts the byte it encodes.
 fn validate_escape(text: &[u8], allowed: impl Fn(u8) -> bool) -> Result<(), UrlError> {
     let escape = text.get(..3).unwrap_or(text);
     match escape.get(1..).map(<[u8; 1]>::from_hex) {
@@ -421,7 +422,7 @@ enum Component {
 }
 
 impl Component {
-    /// Whether the byte needs no escape in this component.
+    /// Whether `byte` may appear without percent-encoding in this component of a URL.
     fn allows(self, byte: u8) -> bool {
         let reserved = match self {
             Component::User => "$&+,;=",
@@ -435,7 +436,8 @@ impl Component {
     }
 }
 
-/// Decodes a valid component and encodes it again. A path or fragment that is properly encoded stays as it was written.
+/// Percent-decodes `text`, a valid component of a URL, and encodes it again as Go does. A path or fragment that is
+/// already properly encoded stays as it was written.
 fn normalize(text: &str, component: Component) -> String {
     let is_encoded = text.bytes().all(|byte| component.allows(byte) || b"%!'()*[]".contains(&byte));
     if is_encoded && matches!(component, Component::Path | Component::Fragment) {

@@ -30,7 +30,8 @@ pub fn uses_new_alerts(source: &str) -> bool {
     parse::parse("", source, &|_| true).is_ok_and(|trees| trees.values().any(|tree| tree.root.iter().any(in_node)))
 }
 
-/// Whether `node` reads `.Alerts.New`. The recursion is bounded by the parser's nesting limit.
+/// Whether the template syntax `node` reads `.Alerts.New` anywhere. The recursion is bounded by the parser's nesting
+/// limit.
 fn in_node(node: &Node) -> bool {
     match node {
         Node::Action(pipe) => in_pipe(pipe),

@@ -8,11 +8,12 @@ use super::html_escaped;
 
 /// An invisible character that is inserted to disable markup for which a chat has no escape.
 const ZERO_WIDTH_SPACE: char = '\u{200b}';
-/// The characters that are percent-encoded in a URL, because they end a link or start other markup in some chat.
+/// The characters that are percent-encoded in a link's URL, because some chat service would read them as the end of the
+/// link or as markup.
 const UNSAFE_IN_LINK: &AsciiSet =
     &CONTROLS.add(b' ').add(b'"').add(b'(').add(b')').add(b'*').add(b'<').add(b'>').add(b'\\').add(b'`').add(b'|');
 
-/// A chat's markup language.
+/// The markup language of a chat service, which decides how text is escaped and how links are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Markup {
     DingTalk,
@@ -21,7 +22,7 @@ pub enum Markup {
     GoogleChat,
     /// Matrix's markup, which is HTML.
     Matrix,
-    /// Messages of the type `text`, in which only mentions have a meaning.
+    /// A plain-text chat message, which has no markup except for mentions of users.
     Text,
 }
 
@@ -104,8 +105,8 @@ impl Markup {
         out
     }
 
-    /// Appends `c`, which is inside a URL, and percent-encodes it if it could be read as markup. The link then still
-    /// leads to the same page, whereas a markup escape would become part of it.
+    /// Appends `c`, a character of a URL that stands between the characters `before` and `after`. If the chat could
+    /// read it as markup, it is percent-encoded, because a markup escape would change the link's target.
     fn push_in_url(self, out: &mut String, before: char, c: char, after: char) {
         let is_in_word = before.is_ascii_alphanumeric() && after.is_ascii_alphanumeric();
         let is_markup = match c {

@@ -22,7 +22,7 @@ use crate::{
 /// The template data of one notification. It is built once, rendered many times, and cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Data {
-    /// The receiver's name, regex-quoted as templates see it.
+    /// The receiver's name. As in Alertmanager, templates see it with regex metacharacters escaped.
     pub receiver: Arc<str>,
     pub status: Arc<str>,
     /// The alerts, as a `Value::List`.
@@ -38,22 +38,23 @@ pub struct Data {
     pub at_mobiles: Option<Arc<[String]>>,
 }
 
-/// The input for [`Data`].
+/// The alerts, labels and other details of a notification, from which its template [`Data`] is built.
 #[derive(Clone, Copy, Debug)]
 pub struct DataSource<'a> {
-    /// The receiver's name as configured, without quoting.
+    /// The receiver's name as configured, before regex metacharacters are escaped for templates.
     pub receiver: &'a str,
-    /// `firing` or `resolved`.
+    /// The notification's status, `firing` or `resolved`.
     pub status: &'a str,
     pub reason: &'a str,
     pub group_labels: &'a Labels,
     pub route_labels: &'a Labels,
     /// The alerts of this notification, which may be fewer than the group has.
     pub alerts: &'a [Alert],
-    /// For each of `alerts`, by index, whether the previous notification listed it as firing. A missing entry means no.
+    /// Says for each alert, at its index in `alerts`, whether the previous notification listed it as firing. A missing
+    /// entry counts as `false`.
     pub known: &'a [bool],
     pub external_url: &'a Arc<str>,
-    /// Alerts that end after this time are firing.
+    /// The time of the notification. Alerts that end later are shown as firing, and the others as resolved.
     pub now: Time,
 }
 
@@ -73,7 +74,8 @@ pub struct AlertData {
     pub rank: Rank,
 }
 
-/// An alert's priority in a text that has to be cut: new alerts come first, and resolved ones last.
+/// An alert's priority when a message is too long to list all alerts: new alerts are kept first, and resolved ones
+/// last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
     New,
@@ -115,8 +117,8 @@ impl Data {
         }
     }
 
-    /// Returns a copy with at most `count` alerts. If some have to be dropped, the others are listed in the order of
-    /// [`Rank`].
+    /// Returns a copy with at most `count` alerts. If there are more, they are first sorted by [`Rank`] (new, still
+    /// firing, resolved), and the last ones are dropped.
     #[must_use]
     pub fn with_first(&self, count: usize) -> Self {
         if count >= self.listed().len() {
@@ -125,7 +127,8 @@ impl Data {
         self.with_listed(self.ranked().take(count))
     }
 
-    /// Returns a copy with `alert` appended to the alerts.
+    /// Returns a copy with `alert` appended to the alerts. `is_known` says whether the previous notification listed it
+    /// as firing, and `now` decides whether it has resolved.
     #[must_use]
     pub fn with_added(&self, alert: &Alert, is_known: bool, now: Time) -> Self {
         let added = Value::Alert(AlertData::new(alert, is_known, now).into());
@@ -138,7 +141,7 @@ impl Data {
         self.with_listed(self.ranked())
     }
 
-    /// Returns a copy with only the first alert of the list, whatever its rank is.
+    /// Returns a copy with only the first alert in the current order, without moving new alerts to the front.
     #[must_use]
     pub fn with_first_listed(&self) -> Self {
         self.with_listed(self.listed().iter().take(1))
@@ -188,14 +191,14 @@ impl Data {
         })
     }
 
-    /// Returns the data as HTML-safe JSON without a newline. It equals the result of `toJson .`, and has the first
-    /// fields of a webhook's message.
+    /// Returns the data as HTML-safe JSON without a newline, as `toJson .` does in a template. A webhook's message
+    /// begins with the same fields.
     pub fn to_json(&self) -> Result<String, TemplateError> {
         json::to_json(&Value::Data(Arc::new(self.clone())), limits::TEXT_BYTES_MAX).map_err(TemplateError::new)
     }
 
-    /// Returns the data with which route labels are rendered. Its notification reason is `unknown`. As in Alertmanager,
-    /// `.RouteLabels` has the `configured` templates, unrendered.
+    /// Returns the template data for rendering a route's labels. As in Alertmanager, its notification reason is
+    /// `unknown`, and `.RouteLabels` holds `configured`, the labels' names and unrendered templates.
     pub(super) fn before_route_labels(&self, configured: &[(&str, &str)]) -> Self {
         let route_labels = Labels::from_pairs(configured.iter().copied());
         Data { notification_reason: Arc::from("unknown"), route_labels, ..self.clone() }
@@ -217,7 +220,7 @@ impl Data {
     }
 }
 
-/// The default has empty strings and no alerts.
+/// The default template data has empty strings, no labels and no alerts.
 impl Default for Data {
     fn default() -> Self {
         let none: Arc<str> = Arc::from("");
@@ -345,7 +348,8 @@ struct JsonAlert {
     #[serde(rename = "generatorurl")]
     generator_url: String,
     fingerprint: String,
-    /// Whether the alert is in `.Alerts.New`. Only hand-written data has this field.
+    /// Whether templates see the alert in `.Alerts.New`. A webhook's JSON lacks this field, so only hand-written test
+    /// data sets it.
     new: Option<bool>,
 }
 

@@ -1,5 +1,5 @@
-//! The template functions that Alertmanager adds to Go's, and Carillon's own for chats. `sprig` handles all other
-//! names.
+//! Implements the template functions that Alertmanager adds to Go's, and Carillon's own for chat messages. Functions
+//! borrowed from the Sprig library are passed on to the module `sprig`.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -102,8 +102,8 @@ pub fn call(name: &str, args: &[Value], is_printed: bool, environment: &mut Envi
     })
 }
 
-/// Implements `toJson`. If the caller wants only the beginning of the output, JSON that is too long is truncated, which
-/// ends the rendering.
+/// Implements `toJson`. If the rendering has a size limit, JSON that is too long is truncated, and the rendering ends.
+/// The limit may be higher unless `is_printed`, which says that the JSON goes directly to the output.
 fn to_json(value: &Value, is_printed: bool, environment: &mut Environment<'_>) -> Result<String, String> {
     let wanted_bytes = environment.wanted_bytes;
     if wanted_bytes >= TEXT_BYTES_MAX {

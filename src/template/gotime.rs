@@ -24,11 +24,11 @@ pub struct Moment {
 pub enum Zone {
     Utc,
     Named(Tz),
-    /// A fixed offset in seconds east of UTC, and the abbreviation that was parsed with it, which may be empty.
+    /// A zone with a fixed offset in seconds east of UTC, and its abbreviation, which may be empty.
     Fixed(i32, String),
 }
 
-/// Go's zero time.
+/// Returns Go's zero time, 0001-01-01T00:00:00Z, which stands for "not set".
 pub fn zero_time() -> Time {
     NaiveDate::from_ymd_opt(1, 1, 1)
         .and_then(|date| date.and_hms_opt(0, 0, 0))
@@ -77,8 +77,8 @@ impl Moment {
         Moment { at, zone: Zone::Utc }
     }
 
-    /// Converts an alert's time, with the `zone` in which it was posted. As in Go, an offset that equals the local
-    /// zone's at that time becomes the local zone, with its abbreviation.
+    /// Returns an alert's timestamp `at` in `zone`, the UTC offset with which the client posted it. As in Go, an offset
+    /// that equals the system zone's is shown as that zone, with its abbreviation.
     pub fn posted(at: Time, zone: crate::alert::Zone) -> Self {
         let zone = match zone.seconds() {
             Some(0) => Zone::Utc,
@@ -89,7 +89,8 @@ impl Moment {
         Moment { at, zone }
     }
 
-    /// Converts `at`, and keeps its UTC offset. As in Go, an offset other than UTC has no abbreviation.
+    /// Creates a time whose zone is the fixed UTC offset of `at`. As in Go, such a zone has no abbreviation unless it
+    /// is UTC.
     pub fn from_offset(at: DateTime<FixedOffset>) -> Self {
         let seconds = at.offset().local_minus_utc();
         let zone = if seconds == 0 { Zone::Utc } else { Zone::Fixed(seconds, String::new()) };

@@ -1,4 +1,5 @@
-//! Go's time layouts, which are written as the time `Mon Jan 2 15:04:05 MST 2006`.
+//! Formats and parses times with Go's layouts, which describe a format by spelling out the reference time
+//! `Mon Jan 2 15:04:05 MST 2006`.
 
 use std::fmt::Write as _;
 
@@ -46,7 +47,7 @@ pub fn numeric_zone(seconds: i32) -> String {
     out
 }
 
-/// One element of a layout.
+/// A placeholder in a Go time layout, such as `Jan` for the month or `15` for the hour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Element {
     LongMonth,
@@ -72,15 +73,16 @@ enum Element {
     UpperPm,
     LowerPm,
     ZoneName,
-    /// A UTC offset, such as `-0700` or `Z07:00`. With `z`, UTC prints as `Z`. The other fields say which parts the
-    /// layout has.
+    /// A UTC offset, such as `-0700` or `Z07:00`. `z` is set if UTC prints as `Z`. The other fields say whether the
+    /// offset has colons, minutes and seconds.
     Offset {
         z: bool,
         colon: bool,
         minutes: bool,
         seconds: bool,
     },
-    /// Fractional seconds, such as `.000`. If the layout has nines, `trims` is set and trailing zeros are removed.
+    /// Fractional seconds, written `.000` or `.999` in a layout. `trims` is set for the second form, which drops
+    /// trailing zeros.
     Fraction {
         digits: usize,
         trims: bool,
@@ -88,7 +90,8 @@ enum Element {
     },
 }
 
-/// The spelling of each layout element. Longer spellings come before their prefixes.
+/// The placeholders of a Go time layout, by their spelling. Longer spellings come before their prefixes, so that the
+/// first match is the right one.
 const ELEMENTS: [(&str, Element); 33] = [
     ("January", Element::LongMonth),
     ("Jan", Element::ShortMonth),
@@ -126,7 +129,8 @@ const ELEMENTS: [(&str, Element); 33] = [
 ];
 const HOUR_ONLY_Z: Element = Element::Offset { z: true, colon: false, minutes: false, seconds: false };
 
-/// Splits `layout` into the text before its next element, that element, and the rest. `None` if no element is left.
+/// Splits the Go time `layout` at its first placeholder, such as `Jan`. Returns the text before it, the placeholder and
+/// the rest, or `None` if there is no placeholder.
 fn split(layout: &str) -> Option<(&str, Element, &str)> {
     for (at, c) in layout.char_indices() {
         let rest = layout.get(at..).unwrap_or("");
@@ -289,7 +293,8 @@ pub fn parse(layout: &str, text: &str) -> Result<Moment, String> {
     parts.moment().map_err(|problem| format!("parsing time {}: {problem}", quoted(text)))
 }
 
-/// Skips the text between elements. A space in the layout matches any number of spaces.
+/// Strips `literal`, a fixed part of a time layout, from the start of `text`. Returns `None` if it does not match. A
+/// space in `literal` matches any number of spaces.
 fn skip_literal<'a>(mut text: &'a str, mut literal: &str) -> Option<&'a str> {
     while let Some(c) = literal.chars().next() {
         if c == ' ' {
@@ -307,7 +312,7 @@ fn skip_literal<'a>(mut text: &'a str, mut literal: &str) -> Option<&'a str> {
     Some(text)
 }
 
-/// The fields parsed so far.
+/// The components of a date and time that have been parsed from a text so far.
 #[derive(Default)]
 struct Parts {
     year: Option<i32>,
@@ -324,7 +329,8 @@ struct Parts {
 }
 
 impl Parts {
-    /// Parses one element at the start of `text` and returns the rest.
+    /// Parses the value for the layout placeholder `element` at the start of `text`, stores it, and returns the rest of
+    /// `text`. `after` is the part of the layout that follows the placeholder.
     fn take<'a>(&mut self, element: Element, text: &'a str, after: &str) -> Option<&'a str> {
         let (rest, value) = match element {
             Element::LongMonth => named(text, &MONTHS, false)?,
@@ -371,7 +377,8 @@ impl Parts {
         Some(rest)
     }
 
-    /// Parses a fraction after the seconds, which Go accepts even if the layout has none. Returns the rest of the text.
+    /// Parses fractional seconds that the layout does not ask for, as Go does. `rest` is the text after the seconds,
+    /// and `after` is the layout after them. Returns the remaining text.
     fn implied_fraction<'a>(&mut self, rest: &'a str, after: &str) -> Option<&'a str> {
         let expected = matches!(split(after), Some(("", Element::Fraction { .. }, _)));
         let present = rest.starts_with(['.', ',']) && rest.as_bytes().get(1).is_some_and(u8::is_ascii_digit);

@@ -48,8 +48,8 @@ impl TemplateError {
         TemplateError { message: message.into() }
     }
 
-    /// Replaces the source text in a parse error by `<secret>`. The parser always quotes or brackets such text, or
-    /// gives it as a code point.
+    /// Hides the template text that a parse error quotes, by replacing it with `<secret>`. It relies on the parser to
+    /// show such text only in quotes, in angle brackets or as a code point.
     fn without_source(self) -> Self {
         let starts = [self.message.find(['"', '\'', '`', '<']), self.message.find("U+")];
         let Some(head) = starts.into_iter().flatten().min().and_then(|at| self.message.get(..at)) else { return self };
@@ -91,7 +91,7 @@ pub struct Templates {
 /// An LRU cache of parsed template strings from the configuration.
 #[derive(Default)]
 struct Parsed {
-    /// The parsed program for each source text, with the value that `uses` had at its last use.
+    /// The parsed template for each source text, with a sequence number of its last use for LRU eviction.
     by_source: HashMap<Box<str>, (Arc<Program>, u64)>,
     uses: u64,
 }
@@ -162,16 +162,16 @@ impl Templates {
         self
     }
 
-    /// Whether `source` is just a call of a built-in template that the user has not redefined, as the defaults of
-    /// settings are.
+    /// Whether the template string `source` is just a call of a built-in template that the user has not redefined. The
+    /// default values of receiver settings have this form.
     #[must_use]
     pub fn is_default(&self, source: &str) -> bool {
         let name = source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
         name.is_some_and(|name| self.set.is_shipped(name))
     }
 
-    /// Whether `source` can call a template that the user has defined or redefined, and that reads the alerts. Such a
-    /// template may list any of the alerts.
+    /// Whether the template string `source` can call a user-defined template that reads the alerts. Its output may then
+    /// be a list of alerts in the user's own format.
     #[must_use]
     pub fn has_custom_list(&self, source: &str) -> bool {
         let has_call = source.contains("{{") && (source.contains("template") || source.contains("block"));
@@ -231,8 +231,8 @@ impl Templates {
     }
 }
 
-/// Checks that `source` parses with only Go's built-in functions, as a webhook's URL must when the configuration is
-/// loaded (tests/alertmanager/receivers.md).
+/// Checks that the template `source` parses and calls only Go's built-in functions. A webhook's URL must pass this
+/// check when the configuration is loaded (tests/alertmanager/receivers.md).
 ///
 /// # Errors
 /// Returns the syntax error. `source` may be a secret, so the error quotes nothing of it but names of known functions.

@@ -1,4 +1,4 @@
-//! The set of named templates, parsed configured strings, and the rendering of route labels.
+//! Stores the named templates and the parsed template strings of the configuration, and renders route labels.
 
 use std::{
     cell::RefCell,
@@ -29,7 +29,8 @@ const SHIPPED: [(&str, &str); 3] = [
     ("chat.tmpl", include_str!("chat.tmpl")),
 ];
 
-/// Named templates. Later definitions replace earlier ones.
+/// All templates that can be called by name: the built-in ones, and those from the user's files. A later definition
+/// replaces an earlier one of the same name.
 #[derive(Default)]
 pub struct Set {
     trees: BTreeMap<Arc<str>, Arc<Tree>>,
@@ -128,7 +129,8 @@ fn collapse_stars(pattern: &str) -> String {
 pub struct Program {
     main: Arc<Tree>,
     local: Trees,
-    /// The cached result of the escaping analysis for HTML. It is `None` until the first rendering as HTML.
+    /// This template as prepared for HTML escaping, or the error from preparing it. `None` until it is first rendered
+    /// as HTML.
     pub(super) plan: Mutex<Option<Result<Arc<html::Plan>, TemplateError>>>,
 }
 
@@ -143,8 +145,8 @@ impl Program {
         &self.main
     }
 
-    /// Whether this program can call a user-defined template that reads the alerts. A built-in template counts as
-    /// user-defined if a user-defined one calls it. See [`Templates::has_custom_list`].
+    /// Whether this template string can call a user-defined template that reads the alerts, either itself or through a
+    /// built-in template. See [`Templates::has_custom_list`].
     pub fn has_custom_list(&self, set: &Set) -> bool {
         let reads_alerts = |pipe: &Pipe| ["Alerts", "toJson"].iter().any(|word| pipe.to_string().contains(word));
 
@@ -174,8 +176,8 @@ impl Program {
         false
     }
 
-    /// Looks up the template `name`. The program's own definition takes precedence, unless it is empty and `set` has
-    /// one.
+    /// Looks up the template `name`. A definition inside this template string wins over one in the shared `set`, unless
+    /// its body is empty.
     pub fn find<'a>(&'a self, set: &'a Set, name: &str) -> Option<&'a Tree> {
         if name.is_empty() {
             return Some(&self.main);
@@ -195,7 +197,8 @@ struct Rendering<'a> {
     data: &'a Data,
     configured: HashMap<&'a str, &'a str>,
     done: RefCell<HashMap<String, Result<String, TemplateError>>>,
-    /// The labels being rendered now, outermost first.
+    /// The names of the route labels that are being rendered, outermost first. There are several if one label refers to
+    /// another.
     open: RefCell<Vec<String>>,
 }
 

@@ -1,15 +1,18 @@
-//! A parsed pattern, and how it is written for the `regex` crate.
+//! Defines the syntax tree of a Go regular expression, estimates its compiled size, and prints it in the syntax of the
+//! `regex` crate.
 
 use std::collections::HashSet;
 
 /// The additional NFA states that a dot needs to match multi-byte characters.
 const UTF8_STATES: u64 = 9;
-/// The memory of a class with Unicode properties, counted in NFA states. It is the same however many properties the
-/// class names.
+/// The estimated memory of a character class with Unicode properties such as `\pL`, expressed in NFA states. It is the
+/// same however many properties the class names.
 const PROPERTY_STATES: u64 = 800;
-/// The additional memory of a letter under `(?i)`, which turns it into a class, counted in NFA states.
+/// The estimated extra memory of a letter under `(?i)`, expressed in NFA states. Ignoring case turns the letter into a
+/// character class.
 const FOLDED_STATES: u64 = 6;
-/// The number of characters in a non-ASCII range that are charged as one state, for the cost of folding their case.
+/// When a pattern's size is estimated, this many characters of a non-ASCII range count as one NFA state. That accounts
+/// for the cost of case-folding the range.
 const CHARACTERS_PER_STATE: u64 = 500;
 
 /// A node in the syntax tree of a pattern.
@@ -59,7 +62,7 @@ pub(super) enum GroupKind {
     Plain(Flags),
 }
 
-/// Flags that are switched on and off; the letters are `i`, `m`, `s`, `U`.
+/// The regex flags that a group such as `(?i-s)` switches on and off. The letters are `i`, `m`, `s` and `U`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Flags {
     pub(super) on: String,
@@ -72,7 +75,7 @@ impl Flags {
     }
 }
 
-/// A set of characters.
+/// A character class, such as `[^a-z]` or `\d`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Class {
     pub(super) negated: bool,
@@ -236,8 +239,8 @@ struct Printer {
     out: String,
     captures_dropped: bool,
     dot_is_byte: bool,
-    /// The group names that have been printed. Go allows a name twice but the crate does not, so only the first group
-    /// keeps it.
+    /// The capture group names that have been printed so far. Go allows duplicate names but the `regex` crate does not,
+    /// so only the first group of a name keeps it.
     names: HashSet<String>,
 }
 

@@ -15,8 +15,9 @@ const STATES_MAX: usize = 20_000;
 const TEXTS_MAX: usize = 1_000;
 const BYTES_MAX: usize = 32 << 20;
 
-/// Returns a shortest text for each subset of `patterns` that some whole text matches exactly, the empty subset
-/// included. `None` if a pattern is invalid or the search grows too large.
+/// Returns sample texts that tell `patterns` apart: a shortest text for each possible combination of matching and
+/// non-matching patterns, including the one where none matches. Patterns must match the whole text. `None` if a pattern
+/// is invalid or the search grows too large.
 #[must_use]
 pub fn distinguishing(patterns: &[&str]) -> Option<Vec<String>> {
     let automaton = common_automaton(patterns)?;
@@ -70,8 +71,8 @@ fn common_automaton(patterns: &[&str]) -> Option<DFA> {
         .ok()
 }
 
-/// Returns one byte from each byte class of `automaton`. It treats all bytes of a class alike, so the most readable one
-/// is chosen.
+/// Returns one byte for each class of bytes that `automaton` treats alike. The most readable byte of a class is chosen,
+/// because it ends up in sample texts.
 fn one_byte_of_each_class(automaton: &DFA) -> Vec<u8> {
     let readable_first =
         (b'a'..=b'z').chain(b'0'..=b'9').chain(*b"-_.").chain(b'A'..=b'Z').chain(b' '..=u8::MAX).chain(0..b' ');

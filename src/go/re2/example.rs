@@ -9,8 +9,9 @@ use super::{
 const EXAMPLES_MAX: usize = 64;
 const BYTES_MAX: usize = 1024;
 
-/// Returns some short texts that match the whole `pattern`. Each alternative appears with the fewest repetitions, and
-/// with optional parts included once. The list may be empty for an invalid or exotic pattern.
+/// Returns some short sample texts that `pattern` matches as a whole. They cover its alternatives, with as few
+/// repetitions as possible, and with and without the optional parts. The list may be empty for an invalid or unusual
+/// pattern.
 #[must_use]
 pub fn examples(pattern: &str) -> Vec<String> {
     let Ok(node) = parse::parse(pattern) else { return Vec::new() };

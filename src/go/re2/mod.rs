@@ -88,21 +88,22 @@ pub fn syntax_error(pattern: &str) -> Option<RegexError> {
 const TOO_LARGE: &str = "expression too large";
 const UNCLOSED_GROUP: &str = "missing closing )";
 const UNCLOSED_CLASS: &str = "missing closing ]";
-/// The limit for a pattern's instructions times its capture groups. Matching may store a position for each such pair,
-/// which takes 64 MB at the limit.
+/// The limit for the product of a pattern's compiled size, in instructions, and its number of capture groups. Matching
+/// may store positions for every group at every instruction, which takes 64 MB at the limit.
 const CAPTURE_SLOTS_MAX: u64 = 4 << 20;
 
-/// The nesting limit for the `regex` crate. It exceeds the parser's own limit, to leave room for the groups that the
-/// translation adds.
+/// The nesting limit that is passed to the `regex` crate. It exceeds the limit of Carillon's RE2 parser, because
+/// translating a pattern for the crate adds groups.
 const NEST_MAX: u32 = 1_000;
-/// The maximum size of a compiled program. RE2 allows about as much.
+/// The maximum memory of one compiled regular expression. RE2 allows about as much.
 const PROGRAM_BYTES_MAX: usize = 128 << 20;
 /// The maximum size of the DFA states that each thread caches while it matches.
 const CACHE_BYTES_MAX: usize = 256 << 10;
 
-/// The maximum number of instructions in a program. Larger programs take seconds to compile.
+/// The maximum size of a compiled regular expression, in estimated instructions. Larger ones take seconds to compile.
 const INSTRUCTIONS_MAX: u64 = 2_000_000;
-/// The cost of compiling one instruction, as a multiple of the cost of running it once.
+/// How many times more work it is to compile one instruction of a regular expression than to run it. It serves to
+/// estimate whether compiling would block the async runtime.
 const COMPILE_COST: u64 = 30;
 
 /// A regular expression that must match a whole value, as in a matcher. It has no captures and is cheap to clone.
@@ -119,7 +120,8 @@ enum Repr {
 }
 
 impl Anchored {
-    /// Parses `pattern` and checks its size against a [`PatternBudget`] of its own.
+    /// Parses `pattern` for matching whole values. Fails if it is invalid, or exceeds the size limits for patterns in
+    /// API requests ([`PatternBudget`]).
     pub fn new(pattern: &str) -> Result<Self, RegexError> {
         let mut budget = PatternBudget::default();
         budget.take_text(pattern)?;
@@ -129,8 +131,8 @@ impl Anchored {
         Ok(anchored)
     }
 
-    /// Parses `pattern` without a [`PatternBudget`]. Use it for a pattern that is configured or stored, or that the
-    /// caller charges to a budget itself.
+    /// Parses `pattern` without the size limits for API requests ([`PatternBudget`]). Use it for a pattern that is
+    /// configured or already stored, or if the caller checks those limits itself.
     pub fn without_budget(pattern: &str) -> Result<Self, RegexError> {
         let source = format!("^(?:{pattern})$");
         let node = parse::parse(&source)?;
@@ -149,7 +151,8 @@ impl Anchored {
         }
     }
 
-    /// Frees the compiled program, which equal patterns share. The next match compiles it again.
+    /// Frees the memory of the compiled regular expression, also for equal patterns that share it. The next match
+    /// compiles it again.
     pub fn release(&self) {
         if let Repr::Program(program) = &self.0 {
             program.release();

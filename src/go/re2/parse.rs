@@ -10,8 +10,8 @@ mod escape;
 
 /// The maximum count of a repetition such as `{n}`. It also limits the product of nested counts.
 const REPEAT_MAX: u32 = 1_000;
-/// The maximum nesting depth. Go allows 1,000, but the crate's compiler is recursive and must stay well within a
-/// thread's stack.
+/// The maximum nesting depth of a pattern. Go allows 1,000, but the compiler of the `regex` crate is recursive and must
+/// stay well within a thread's stack.
 const DEPTH_MAX: usize = 250;
 
 pub(super) fn parse(pattern: &str) -> Result<Node, RegexError> {
@@ -23,23 +23,24 @@ struct Parser<'a> {
     rest: &'a str,
     /// The stack of open groups. The last one is being parsed.
     open: Vec<Frame>,
-    /// The pattern from the start of the previous token on, if that token was a repetition operator. It serves to
-    /// reject `a**`.
+    /// If the previous token was a repetition operator, the rest of the pattern starting at that operator. It is used
+    /// to reject and quote a doubled operator such as `a**`.
     last_repeat: Option<&'a str>,
 }
 
-/// An open group, with its finished alternatives and the one that is being parsed.
+/// A group whose `)` has not been parsed yet. It holds the `|` alternatives so far, including the unfinished last one.
 struct Frame {
-    /// The kind of the group, or `None` for the frame of the whole pattern.
+    /// The kind of the parenthesised group being parsed, or `None` at the pattern's top level.
     kind: Option<GroupKind>,
     finished: Vec<Piece>,
     current: Vec<Piece>,
 }
 
-/// A parsed node, with the two measures that the parser limits.
+/// A parsed part of a pattern, with its nesting depth and the product of its nested repetition counts, both of which
+/// the parser limits.
 struct Piece {
     node: Node,
-    /// The greatest product of nested repetition counts within the node.
+    /// The greatest product of nested repetition counts in this part of the pattern, such as 6 for `(a{2}){3}`.
     repeat_product: u32,
     depth: usize,
 }
@@ -67,7 +68,8 @@ impl Frame {
     }
 }
 
-/// Joins several pieces into one. A single piece is returned unchanged.
+/// Combines `pieces` of a pattern into one with `join`, which builds a concatenation or an alternation. A single piece
+/// is returned unchanged.
 fn gather(mut pieces: Vec<Piece>, join: fn(Vec<Node>) -> Node) -> Piece {
     if pieces.len() == 1
         && let Some(piece) = pieces.pop()
@@ -183,7 +185,7 @@ impl<'a> Parser<'a> {
         self.leaf(c.len_utf8(), Node::Literal(c));
     }
 
-    /// Consumes `bytes` bytes and adds `node`.
+    /// Consumes the next `bytes` bytes of the pattern, and appends `node`, their parsed form, to the current group.
     fn leaf(&mut self, bytes: usize, node: Node) {
         self.skip(bytes);
         self.push(node);
@@ -205,7 +207,8 @@ impl<'a> Parser<'a> {
         self.rest = self.rest.get(bytes..).unwrap_or("");
     }
 
-    /// Returns the text that has been consumed since the remaining input was `before`.
+    /// Returns the part of the pattern that has been consumed since an earlier point. `before` is the input that was
+    /// still unparsed at that point.
     fn read_since(&self, before: &'a str) -> &'a str {
         &before[..before.len() - self.rest.len()]
     }

@@ -1,7 +1,8 @@
-//! Compiles and runs a pattern that has no simple shape, with the engines of `regex-automata`.
+//! Compiles and runs the regular expressions that are too complex for plain string comparisons, with the backtracker
+//! and the Pike VM of `regex-automata`. Both take linear time.
 //!
-//! A [`regex::Regex`] with its caches takes ten times the memory of an NFA, which is too much for thousands of silences.
-//! So a pattern keeps only its NFA, from its first match until it is released. Both engines take linear time.
+//! A [`regex::Regex`] with its caches takes ten times the memory of an NFA, which is too much for thousands of
+//! silences. So a pattern keeps only its NFA, from its first match until it is released.
 
 use std::{
     cell::RefCell,
@@ -30,18 +31,18 @@ use crate::base::blocking;
 /// The maximum number of NFA states of any pattern, including configured and stored ones. An NFA of that size takes
 /// over 128 MiB.
 const STATES_MAX: u64 = 5_000_000;
-/// The maximum number of states of a pattern that uses the shared compiler. A larger pattern gets a compiler of its
-/// own, because a compiler keeps the memory of its largest pattern.
+/// The maximum number of NFA states of a pattern that is compiled with the global, reused compiler. A larger pattern
+/// gets a temporary one, because a compiler holds on to the memory that its largest pattern needed.
 const SHARED_COMPILER_STATES_MAX: u64 = 50_000;
 
-/// The size of the backtracker's visited set for each NFA state. It needs one bit per state and byte of text, so this
-/// is enough for a text of 127 bytes.
+/// The bytes per NFA state in the set with which the regex backtracker tracks what it has visited. The set needs one
+/// bit for each state and text position, so this is enough for a text of 127 bytes.
 const VISITED_BYTES_PER_STATE: usize = 16;
-/// The minimum size of the backtracker's visited set. Small patterns get no more, because the backtracker's stack grows
-/// with the length of the texts that it accepts.
+/// The minimum size of the regex backtracker's set of visited states, which limits the text length that it accepts.
+/// Small patterns get only this much, because longer texts would make the backtracker's stack grow.
 const VISITED_BYTES_MIN: usize = 128 << 10;
-/// The maximum size of the backtracker's visited set, which each thread may keep. It is enough to match a name against
-/// a list of 3,000 hosts.
+/// The maximum size of the regex backtracker's set of visited states, which each thread may keep allocated. It is
+/// enough to match a host name against an alternation of 3,000 hosts.
 const VISITED_BYTES_MAX: usize = 512 << 10;
 
 static PROGRAMS: LazyLock<Shared<Program>> = LazyLock::new(Shared::new);
@@ -54,7 +55,7 @@ static COMPILER: LazyLock<Mutex<Compiler>> = LazyLock::new(|| Mutex::new(compile
 static COMPILING_LARGE: Mutex<()> = Mutex::new(());
 
 thread_local! {
-    /// Scratch space for all patterns, which is reset before each match.
+    /// The regex backtracker's scratch space on this thread. All patterns share it, so it is reset before each match.
     static CACHE: RefCell<Option<Cache>> = const { RefCell::new(None) };
 }
 
@@ -69,7 +70,8 @@ pub(super) struct Program {
     engines: Mutex<Option<Arc<Engines>>>,
 }
 
-/// Two engines that share one NFA. The backtracker is faster, but refuses long texts.
+/// The two regex engines that run a pattern's NFA. The backtracker is faster but refuses long texts, which the Pike VM
+/// then matches.
 #[derive(Debug)]
 struct Engines {
     alphabet: Alphabet,
@@ -77,8 +79,8 @@ struct Engines {
     pike_vm: PikeVM,
 }
 
-/// The kind of text that an NFA is compiled for. ASCII is used while possible, because with dots that match all of
-/// Unicode, a list of hosts takes two to four times the memory.
+/// Whether an NFA is compiled for ASCII texts only or for all of Unicode. ASCII is used until another text has to be
+/// matched, because a Unicode `.` makes a list of host names take two to four times the memory.
 #[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
 enum Alphabet {
     Ascii,
@@ -86,7 +88,8 @@ enum Alphabet {
 }
 
 impl Program {
-    /// Returns the program for the pattern `source`, which equal patterns share. `node` is its syntax tree.
+    /// Returns the lazily compiled form of the pattern `source`, whose syntax tree is `node`. Equal patterns share one
+    /// instance.
     pub fn shared(source: &str, node: &Node) -> Result<Arc<Self>, RegexError> {
         PROGRAMS.get_or_make(source, |source| Self::new(source, node))
     }

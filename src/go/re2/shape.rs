@@ -3,12 +3,15 @@
 
 use super::ast::{Class, ClassItem, GroupKind, Look, Node};
 
-/// The maximum number of texts in a [`Shape::Texts`]. Handwritten lists are shorter.
+/// The maximum number of strings that a pattern such as `a|b|c` is expanded to, instead of being compiled. Handwritten
+/// lists are shorter.
 const TEXTS_MAX: usize = 256;
-/// The maximum total size of the texts in a [`Shape::Texts`]. Beyond it a compiled program is cheaper.
+/// The maximum total size of the strings that a pattern such as `a|b|c` is expanded to. Beyond it, compiling the
+/// pattern is cheaper.
 const TEXTS_BYTES_MAX: usize = 64 << 10;
 
-/// The size in bytes of one NFA state, for expressing a shape's memory in states.
+/// The size in bytes of one NFA state. Size limits count states, so the memory of a pattern that needs no NFA is
+/// converted with this factor.
 const STATE_BYTES: usize = 24;
 
 /// An anchored pattern that is simple enough to be matched by string comparisons.
@@ -16,8 +19,8 @@ const STATE_BYTES: usize = 24;
 pub(super) enum Shape {
     /// Matches exactly these texts, which are sorted and deduplicated.
     Texts(Box<[Box<str>]>),
-    /// Matches `start`, and then for each gap a wildcard (`.*` or `.+`) and the gap's text. The last text must end the
-    /// value.
+    /// A pattern of literals and wildcards, such as `web-.*-db.+`. `start` is the leading literal, and each of `gaps`
+    /// is a wildcard (`.*` or `.+`) with the literal after it. The pattern must match the whole value.
     Gaps { start: Box<str>, gaps: Box<[Gap]> },
 }
 
@@ -43,7 +46,7 @@ impl Shape {
         }
     }
 
-    /// Returns the shape's memory use, expressed as a number of NFA states.
+    /// Returns this pattern's memory use as an equivalent number of NFA states, the unit of the size limits.
     pub(super) fn states(&self) -> u64 {
         let of_text = |text: &str| 1 + (text.len() / STATE_BYTES) as u64;
         match self {
@@ -60,8 +63,8 @@ impl Shape {
     }
 }
 
-/// Returns whether `rest` matches the sequence `gaps`. Taking the first occurrence of each text leaves the most input
-/// for the later gaps, so no backtracking is needed.
+/// Returns whether all of `rest` matches `gaps`, each of which is a wildcard followed by a literal. Taking the first
+/// occurrence of each literal leaves the most input for the later ones, so no backtracking is needed.
 fn matches_gaps(mut rest: &str, gaps: &[Gap]) -> bool {
     for (i, gap) in gaps.iter().enumerate() {
         if gap.needs_one {
@@ -184,7 +187,8 @@ fn bytes_of(texts: &[String]) -> usize {
     texts.iter().map(String::len).sum()
 }
 
-/// Replaces `heads` with every combination of a head and a tail. `None` if there are too many.
+/// Replaces `heads` with every string that consists of one of `heads` followed by one of `tails`. Returns `None` if the
+/// strings would be too many or too long.
 fn append(heads: &mut Vec<String>, tails: &[String]) -> Option<()> {
     let count = heads.len() * tails.len();
     let bytes = bytes_of(heads) * tails.len() + bytes_of(tails) * heads.len();

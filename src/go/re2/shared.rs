@@ -15,7 +15,7 @@ pub(super) struct Shared<T>(Mutex<Table<T>>);
 
 struct Table<T> {
     by_source: HashMap<Arc<str>, Weak<T>>,
-    /// The number of entries at which the unused ones are next removed.
+    /// The table size at which the entries of patterns that are no longer in use are next removed.
     sweep_at: usize,
 }
 
@@ -24,8 +24,8 @@ impl<T> Shared<T> {
         Shared(Mutex::new(Table { by_source: HashMap::new(), sweep_at: SWEEP_AT_LEAST }))
     }
 
-    /// Returns the shared value for `source`, or creates it with `make`. `make` runs without the lock, and gets the
-    /// table's copy of `source`.
+    /// Returns the value that all users of the pattern `source` share, or creates it with `make`. `make` runs without
+    /// the table's lock, and may keep the copy of `source` that it is given.
     pub fn get_or_make(
         &self,
         source: &str,

@@ -5,7 +5,8 @@
 
 use super::ast::Node;
 
-/// The maximum length of a text that is filtered. A longer text has so many trigrams that it would mostly pass anyway.
+/// The maximum length of a text that the prefilter checks; longer ones always pass. They have so many trigrams that
+/// they would mostly pass anyway.
 const TEXT_BYTES_MAX: usize = 256;
 
 /// A prefilter for one pattern. It holds the trigrams that each alternative of the pattern requires.
@@ -17,7 +18,7 @@ impl TrigramFilter {
         TrigramFilter(alternatives(node).into())
     }
 
-    /// Returns the cost of filtering one text, which is the number of alternatives.
+    /// Returns the work of checking one text against this prefilter, as the number of the pattern's alternatives.
     pub fn cost(&self) -> u64 {
         self.0.len() as u64
     }
@@ -59,8 +60,8 @@ impl Trigrams {
     }
 }
 
-/// Folds `c` to lower-case ASCII, or returns `None` for any other character. The filter always ignores case, so flags
-/// do not matter. Outside ASCII, only the Kelvin sign and the long s fold into it.
+/// Returns `c` as lower-case ASCII, or `None` if it has no such form. The Kelvin sign and the long s become `k` and
+/// `s`, as under `(?i)`. The prefilter always ignores case, so it need not track that flag.
 fn folded(c: char) -> Option<u8> {
     match c {
         '\u{212a}' => Some(b'k'),
@@ -83,8 +84,8 @@ fn alternatives(node: &Node) -> Vec<Trigrams> {
     }
 }
 
-/// Like [`alternatives`], for the concatenation of `nodes`. If several of them have alternatives, only the longest list
-/// is used, because their combinations would be too many.
+/// Returns the trigrams that each alternative of the concatenation `nodes` requires. If several nodes are alternations,
+/// only the one with the most alternatives is used, because all combinations would be too many.
 fn alternatives_of_sequence(nodes: &[Node]) -> Vec<Trigrams> {
     let literals = nodes.iter().map(|node| if let Node::Literal(c) = node { folded(*c) } else { None });
     let mut common = Trigrams::of(literals);

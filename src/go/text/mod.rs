@@ -1,6 +1,5 @@
-//! Text forms that must agree with Alertmanager byte for byte: Go quoting, times, durations.
-//!
-//! Pure functions, used for group keys, log keys, the API and the configuration dump.
+//! Formats and parses quoted strings, times and durations as Go does. Group keys, notification log keys, API responses
+//! and the configuration dump use them, and must agree with Alertmanager's byte for byte.
 
 mod duration;
 mod quote;

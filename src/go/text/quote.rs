@@ -98,7 +98,8 @@ fn unescape(rest: &mut std::str::Chars<'_>, out: &mut Vec<u8>) -> Result<(), Unq
     Ok(())
 }
 
-/// Reads `count` more digits into `value`.
+/// Reads `count` digits in base `radix` from `rest`, as part of a numeric escape. Returns `value`, the number so far,
+/// with those digits appended.
 fn number(rest: &mut std::str::Chars<'_>, mut value: u32, count: usize, radix: u32) -> Result<u32, UnquoteError> {
     for _ in 0..count {
         let digit = rest.next().and_then(|c| c.to_digit(radix)).ok_or(UnquoteError::Syntax)?;

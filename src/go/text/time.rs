@@ -1,4 +1,5 @@
-//! Timestamps: the formats that the API accepts (tests/alertmanager/api.md), and two output formats.
+//! Parses timestamps in the formats that the API accepts (tests/alertmanager/api.md). Formats them as the API does, or
+//! as Go's `RFC3339Nano`.
 
 use chrono::{DateTime, Datelike as _, NaiveDate, NaiveDateTime, NaiveTime, TimeDelta, Timelike as _};
 

@@ -15,14 +15,14 @@ use super::{
     tree::{Kind, NodeId, Tag, Tree},
 };
 
-/// The maximum fraction of the decoded nodes that may be reached through aliases. It falls from this value to
-/// `ALIAS_RATIO_LARGE` as the number of decoded nodes grows from `STEPS_SMALL` to `STEPS_LARGE`.
+/// The maximum share of nodes that may come from alias expansion in a small document, as a guard against alias bombs.
+/// Between `STEPS_SMALL` and `STEPS_LARGE` decoded nodes, the limit falls to `ALIAS_RATIO_LARGE`.
 const ALIAS_RATIO_SMALL: f64 = 0.99;
 const ALIAS_RATIO_LARGE: f64 = 0.10;
 const STEPS_SMALL: f64 = 400_000.0;
 const STEPS_LARGE: f64 = 4_000_000.0;
-/// The maximum nesting depth while decoding. It is checked again here, because aliases can nest deeper than the text
-/// does.
+/// The maximum nesting depth while decoding YAML. The parser's own limit is not enough, because aliases can nest deeper
+/// than the text does.
 const DEPTH_MAX: u32 = 600;
 
 /// The error of a failed validation check. It stops the decoding of one value. The rest of the document is still
@@ -33,7 +33,8 @@ pub struct Stop {
     pub line: Option<u32>,
     pub reason: String,
     pub kind: FaultKind,
-    /// The key or `[index]` inside the checked block that the error is about. See [`Stop::at_key`].
+    /// The key or `[index]` that the error is about, within the YAML block that failed validation. `None` if it is
+    /// about the whole block. See [`Stop::at_key`].
     pub key: Option<String>,
     /// Whether the error stops the decoding of the whole document.
     pub is_fatal: bool,
@@ -52,8 +53,8 @@ impl Stop {
         Stop { line: Some(line), is_fatal: true, ..Stop::because(reason) }
     }
 
-    /// Attributes the error to `key`, a key or an `[index]` on which alone the check depends. The error is then
-    /// reported at that key, even if other keys of the block have faults.
+    /// Marks this validation error as caused by `key` alone, a map key or an `[index]`. It is then reported at that
+    /// key, and is not suppressed when other keys of the same block fail to decode.
     #[must_use]
     pub fn at_key(self, key: impl Into<String>) -> Self {
         Stop { key: Some(key.into()), ..self }
@@ -77,18 +78,20 @@ impl Stop {
     }
 }
 
-/// The inputs of validation checks that do not come from the document.
+/// What the validation of a YAML document needs besides the document: the folder for relative paths, and a setting from
+/// the caller.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     /// The folder that relative paths are resolved against.
     pub dir: &'a Path,
-    /// A setting of any type that the caller passes to the checks, such as the matcher parsing mode. See
-    /// [`Context::option`].
+    /// A setting of any type that the caller passes to the validation code, such as the matcher parsing mode. Read it
+    /// with [`Context::option`].
     pub option: &'a (dyn Any + Sync),
 }
 
 impl Context<'_> {
-    /// Returns the field `option` if it has the type `T`, and otherwise the default of `T`.
+    /// Returns the setting that the caller passed for validation if it has the type `T`, and otherwise the default of
+    /// `T`.
     #[must_use]
     pub fn option<T: Any + Copy + Default>(&self) -> T {
         (self.option as &dyn Any).downcast_ref().copied().unwrap_or_default()
@@ -113,12 +116,13 @@ pub trait Decode {
 /// A type that can be written back as YAML, for the configuration dump. It is the counterpart of [`Decode`].
 pub trait Dump {
     fn dump(&self) -> Doc;
-    /// Returns the dump with its secrets in plain text, for comparing settings. It must never be shown. A type that
-    /// masks something, or that contains other types, overrides this method.
+    /// Returns this value as YAML with its secrets in plain text, for comparing settings. The result must never be
+    /// shown. A type that masks secrets in its dump, or that contains other types, must override this method.
     fn unmasked(&self) -> Doc {
         self.dump()
     }
-    /// Returns whether this is the type's zero value, which a dump leaves out unless its key is marked `always`.
+    /// Returns whether this is the type's zero value, such as 0 or an empty string. The configuration dump omits such a
+    /// value, unless its key is declared with `always` in the macro `structure!`.
     fn is_zero(&self) -> bool;
     /// Adds the keys of the structures in this type to `blocks`, for the test that compares them with the manual.
     #[cfg(test)]
@@ -135,9 +139,9 @@ pub type Blocks = std::collections::BTreeMap<&'static str, Vec<(&'static str, &'
 
 /// A struct that is decoded from a YAML map with fixed keys. [`structure!`](super::structure) implements this trait.
 pub trait Structure: Default {
-    /// The structure's name in error messages, which is the key that it appears under.
+    /// The name of this configuration block in error messages, which is the YAML key that it appears under.
     const LABEL: &'static str;
-    /// Returns the structure's keys, in the order of a dump.
+    /// Returns the YAML keys that this block accepts, in the order in which the configuration dump prints them.
     fn keys() -> Vec<&'static str>;
     /// Returns the value that decoding starts from, in which each key has its default.
     fn initial() -> Self;
@@ -148,7 +152,7 @@ pub trait Structure: Default {
     fn decode_field(&mut self, key: &str, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop>;
 }
 
-/// A node as the decoder sees it, aliases resolved.
+/// The content of a YAML node, with aliases followed and a scalar's type resolved.
 #[derive(Clone, Copy, Debug)]
 pub enum View<'t> {
     Scalar { text: &'t str, scalar: Scalar },
@@ -166,9 +170,9 @@ impl View<'_> {
 pub struct Decoder<'t> {
     tree: &'t Tree,
     pub context: Context<'t>,
-    /// Warnings about values that were accepted.
+    /// Warnings about values in the YAML document that were nevertheless accepted.
     pub warnings: Vec<String>,
-    /// The decoding errors and failed checks so far, at most [`FAULTS_MAX`].
+    /// The decoding and validation errors found in the document so far, at most [`FAULTS_MAX`].
     pub faults: Vec<Fault>,
     fault_count: usize,
     first_stop: Option<Stop>,
@@ -223,14 +227,14 @@ impl<'t> Decoder<'t> {
         self.record(Fault { line: Some(line), path, reason, kind, allowed_keys: allowed.to_vec() });
     }
 
-    /// Records a failed check of the value that is being read.
+    /// Records the validation error `stop` at the path of the value that is being decoded.
     pub fn fail(&mut self, stop: Stop) {
         self.first_stop.get_or_insert_with(|| stop.clone());
         self.record(stop.into_fault(&self.path));
     }
 
-    /// Records the error in `result`, if any, for `key`, as if the structure's `check` had returned it. This lets one
-    /// `check` report several faults.
+    /// Records a validation error for `key` of the current block if `result` is an error. A block's `check` method can
+    /// return only one error, and calls this to report several.
     pub fn check_key(&mut self, key: &str, result: Result<(), Stop>) {
         if let Err(stop) = result {
             self.key_checks.push(stop.at_key(key));
@@ -244,8 +248,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Returns Alertmanager's error message for the document: the first failed check, or else all unmarshal errors.
-    /// `None` if the document has no faults.
+    /// Returns Alertmanager's error message for the document: the first validation error, or else all unmarshal errors,
+    /// such as wrong types and unknown keys. `None` if the document has no errors.
     #[must_use]
     pub fn message(&self) -> Option<String> {
         match &self.first_stop {
@@ -256,8 +260,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Runs `read` with `step`, a key or an `[index]`, appended to the current path. A failed check that is not fatal
-    /// is recorded and becomes `Ok(false)`.
+    /// Runs `read` to decode the child `step`, a key or an `[index]`, so that its errors get the child's path. A
+    /// validation error that is not fatal is recorded and becomes `Ok(false)`.
     pub(super) fn within(
         &mut self,
         step: &str,
@@ -441,8 +445,8 @@ impl<'t> Decoder<'t> {
         false
     }
 
-    /// Like [`mismatch`](Self::mismatch), but quotes the start of the value. Use it where a number or a boolean is
-    /// expected, which is not a secret.
+    /// Records that the node `view` is not of the type `wanted`, and quotes the start of its value. Use it only where a
+    /// number or a boolean is expected, since those are not secrets. Always returns `false`.
     pub fn mismatch_shown(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
         self.mismatch_shown_as(FaultKind::Other, view, line, wanted)
     }
@@ -520,8 +524,8 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Calls `read` for the value `id` of a merge key (`<<`): for one map, or for each of a list of maps from last to
-    /// first.
+    /// Handles a YAML merge key (`<<`) whose value is the node `id`. Calls `read` for that map, or, if it is a list of
+    /// maps, for each of them from last to first.
     pub(super) fn merge(
         &mut self,
         id: NodeId,

@@ -1,4 +1,5 @@
-//! Reads a [`Tree`] into types that derive `Deserialize`, for small files whose first error is enough.
+//! Deserializes YAML into types that derive serde's `Deserialize`. It stops at the first error, which is enough for
+//! small files.
 
 use std::{cell::Cell, collections::HashSet, fmt};
 
@@ -157,7 +158,8 @@ impl<'t> Node<'t> {
         })
     }
 
-    /// Visits a node where a number or a boolean is expected, ignoring quotes and case.
+    /// Passes this node to `visitor` where a number or a boolean is expected. Quotes and case are ignored, so `"True"`
+    /// counts as `true`.
     fn visit_unquoted<'de, V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, SyntaxError> {
         let scalar = self.scalar().map(|(text, _)| scalar::untagged(&text.trim().to_lowercase()));
         self.visit(scalar, visitor)

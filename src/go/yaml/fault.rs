@@ -1,23 +1,24 @@
 //! The errors that are found in a YAML document, with their locations.
 
-/// The maximum number of faults that are kept for one document.
+/// The maximum number of errors that are kept for one YAML document. Later ones are dropped.
 pub const FAULTS_MAX: usize = 1000;
 
 /// One error in a YAML document, with its location. `reason` never contains a secret.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fault {
-    /// The line of the error, from 1. `None` if it has to be looked up by `path`.
+    /// The line of the error, counted from 1. `None` if only the error's key path is known, from which the caller can
+    /// look up the line.
     pub line: Option<u32>,
     /// The path of the faulty value, such as `route.routes[0].receiver`. Empty for the document as a whole.
     pub path: String,
     pub reason: String,
     pub kind: FaultKind,
-    /// The keys that the block allows, if the fault is an unknown key. Otherwise empty.
+    /// For an error about an unknown key, the keys that are valid in its place. Otherwise empty.
     pub allowed_keys: Vec<&'static str>,
 }
 
 impl Fault {
-    /// Returns whether the fault is at `path` or below it.
+    /// Returns whether this error is about the value at `path`, such as `route.routes[0]`, or about one nested in it.
     #[must_use]
     pub fn is_within(&self, path: &str) -> bool {
         self.path.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -39,7 +40,7 @@ pub enum FaultKind {
     TlsVersion,
     Weekday,
     Month,
-    /// A range of hours does not end after its start.
+    /// A range of hours in a time interval does not end after its start.
     TimesReversed,
     UnnamedReceiver,
     UndefinedReceiver,

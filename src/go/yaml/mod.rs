@@ -36,8 +36,9 @@ pub enum Payload {
     Map(Vec<(String, Payload)>),
 }
 
-/// Parses `text` as a free-form value, as Alertmanager parses a rendered payload string. Returns `None` if it is not
-/// YAML. Map entries whose key is not a string are dropped, and those of a repeated key are all kept.
+/// Parses `text` as YAML of any structure, as Alertmanager parses a rendered string of a webhook's payload. Returns
+/// `None` if it is not YAML. Map entries whose key is not a string are dropped. If a key is repeated, all its entries
+/// are kept.
 #[must_use]
 pub fn value(text: &str) -> Option<Payload> {
     let doc = document(text).or_else(|| document(&escaped_json(text)?))?;

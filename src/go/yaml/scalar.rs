@@ -3,7 +3,8 @@
 
 use super::tree::Tag;
 
-/// The resolved type and value of a YAML scalar. The textual variants do not carry their text, which stays in the tree.
+/// The resolved type of a YAML scalar, with its value if it is a number or a boolean. The text of other scalars is not
+/// copied here, and stays in the parsed document.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Scalar {
     Null,

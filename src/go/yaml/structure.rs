@@ -1,11 +1,15 @@
-//! The macro that declares the blocks of the configuration file.
+//! Provides the macro `structure!`, which generates a struct for a block of the configuration file, with the code to
+//! decode it from YAML and to dump it.
 
 /// Declares a struct for a block of the configuration file, and implements `Structure`, `Decode` and `Dump` for it. The
-/// input lists the keys in the order of a dump, with their types and defaults.
+/// input lists the keys with their types and defaults, in the order in which the configuration dump prints them.
 ///
-/// `Default` is the zero value, which an explicit null leaves behind; `initial` has the defaults. `always` marks keys
-/// that are printed even when empty. `checked` structures have a method `check(&mut self, &mut Decoder)` that runs
-/// after all keys were read. A last line `..field: Type;` includes the keys of another structure.
+/// Decoding starts from those defaults, which `initial()` returns. A block that is an explicit null gets the zero
+/// values of `Default` instead.
+///
+/// A key marked `always` is dumped even when it is empty. A struct marked `checked` must have a method
+/// `check(&mut self, &mut Decoder)`, which validates it after all keys were read. A last line `..field: Type;` includes
+/// the keys of another such struct.
 macro_rules! structure {
     (@key $field:ident) => { stringify!($field) };
     (@key $field:ident $key:literal) => { $key };

@@ -14,8 +14,8 @@ const DEPTH_MAX: usize = 512;
 /// The maximum number of nodes in one document. It is more than 100,000 routes need.
 const NODES_MAX: usize = 8_000_000;
 
-/// The maximum number of comments without a space before their `#` that are tolerated. Each of them makes the text be
-/// parsed again.
+/// The maximum number of comments in a document that may lack the space before their `#`, as in `"a"#comment`. Each is
+/// repaired by inserting the space and parsing the whole text again.
 const GLUED_COMMENTS_MAX: usize = 100;
 /// The characters that are line breaks in YAML 1.1 but text in 1.2. They are invisible, and get in by copying from web
 /// pages.
@@ -152,7 +152,7 @@ impl Tree {
     }
 }
 
-/// Why the underlying parser rejected a text.
+/// Why the crate `granit_parser` rejected a YAML text: a comment that can be repaired, or any other syntax error.
 enum Refusal {
     /// The comment at byte `at` has no space before it. Inserting one repairs the text.
     GluedComment {
@@ -215,7 +215,7 @@ enum Next {
 /// A list or map whose end has not been parsed yet.
 struct Open {
     id: NodeId,
-    /// In a map, the key that waits for its value.
+    /// If a map is being parsed, its latest key while that key's value has not been parsed yet.
     key: Option<NodeId>,
 }
 

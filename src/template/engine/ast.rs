@@ -5,11 +5,11 @@ use std::{fmt, sync::Arc};
 /// Byte offset in the template's source.
 pub type Pos = usize;
 
-/// One named template: a file's body, a `define`, or a configured string.
+/// The syntax tree of one template: a file's body, a `define` block, or a template string from the configuration.
 #[derive(Debug)]
 pub struct Tree {
     pub name: Arc<str>,
-    /// The name (possibly empty) of the file that the tree was parsed from. It and `source` give errors their position.
+    /// The name of the file that the template was parsed from, which may be empty. Error messages cite it.
     pub parse_name: Arc<str>,
     pub source: Arc<str>,
     pub root: Vec<Node>,
@@ -24,7 +24,8 @@ impl Tree {
         format!("{}:{line}:{column}", self.parse_name)
     }
 
-    /// Whether the body has only white space, comments and definitions. Such a body never replaces another definition.
+    /// Whether the template's body has only white space, comments and `define` blocks. As in Go, such a template never
+    /// replaces an earlier one of the same name.
     pub fn is_empty(&self) -> bool {
         self.root.iter().all(|node| matches!(node, Node::Text { text, .. } if text.trim().is_empty()))
     }

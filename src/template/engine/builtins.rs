@@ -32,7 +32,7 @@ pub fn signature(name: &str) -> Option<Signature> {
     Some(Signature { fixed, variadic })
 }
 
-/// Calls a built-in function. The number of arguments has been checked.
+/// Calls the built-in template function `name`. The caller must have checked the number of `args`.
 pub fn call(name: &str, args: &[Value]) -> Result<Value, String> {
     let text = |result: Result<String, String>| result.map(Value::text);
     match (name, args) {
@@ -156,8 +156,8 @@ fn slice(value: &Value, bounds: &[Value]) -> Result<Value, String> {
     }
 }
 
-/// Joins `args` into the input of an escaping function. A single string is unchanged, and anything else is formatted as
-/// by `print`.
+/// Joins `args` into the text that the template functions `html`, `js` and `urlquery` escape. A single string is
+/// unchanged, and anything else is formatted as by `print`.
 pub fn joined_arguments(args: &[Value]) -> Result<String, String> {
     match args {
         [Value::Text(text)] => Ok(text.to_string()),

@@ -59,7 +59,8 @@ fn as_int(value: &Value) -> Option<i64> {
     }
 }
 
-/// Go's `reflect.Kind`: values of different kinds cannot be compared.
+/// The kind of a value that is not a boolean, number or string, like Go's `reflect.Kind`. Values of different kinds
+/// cannot be compared.
 #[derive(PartialEq)]
 enum Shape {
     Nil,

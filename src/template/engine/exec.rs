@@ -29,12 +29,12 @@ use crate::{
     },
 };
 
-/// Implements the function `routeLabels`.
+/// Looks up a route label's rendered value by name, for the template function `routeLabels`.
 pub trait RouteLabels {
     fn label(&self, name: &str) -> Result<String, String>;
 }
 
-/// Serves `routeLabels` from route labels that are already rendered.
+/// Route labels that are already rendered, so that the template function `routeLabels` only has to look them up.
 pub struct FinishedLabels<'a>(pub &'a Labels);
 
 impl RouteLabels for FinishedLabels<'_> {
@@ -43,7 +43,8 @@ impl RouteLabels for FinishedLabels<'_> {
     }
 }
 
-/// The context that functions need, and the resources that the rendering has used.
+/// What template functions need during one rendering (the clock, route labels, compiled regexes), and the counts of
+/// steps and bytes that limit the rendering.
 pub struct Environment<'a> {
     clock: &'a Clock,
     route_labels: &'a dyn RouteLabels,
@@ -53,7 +54,7 @@ pub struct Environment<'a> {
     /// The number of printed bytes after which rendering stops. It is `usize::MAX` if the caller needs the whole text.
     pub wanted_bytes: usize,
     printed_bytes: usize,
-    /// Whether rendering has stopped early because the output exceeded `wanted_bytes`.
+    /// Whether rendering has stopped early, because the output has exceeded the number of bytes that the caller wants.
     pub is_cut: bool,
 }
 
@@ -84,7 +85,8 @@ impl<'a> Environment<'a> {
         self.route_labels.label(name)
     }
 
-    /// Compiles a pattern, with a cache: loops over alerts use the same few repeatedly.
+    /// Compiles the regular expression `pattern`, or returns it from a cache, because a loop over alerts uses the same
+    /// few patterns repeatedly.
     pub fn regex(&mut self, pattern: &str) -> Result<Regex, String> {
         const KEPT: usize = 64;
 
@@ -99,7 +101,8 @@ impl<'a> Environment<'a> {
         Ok(regex)
     }
 
-    /// Adds `steps` and `bytes` to the resources used. Fails if either total exceeds its limit.
+    /// Counts `steps` of work and `bytes` of produced text towards the limits of this rendering. Fails if either total
+    /// exceeds its limit.
     pub fn spend(&mut self, steps: usize, bytes: usize) -> Result<(), String> {
         self.steps = self.steps.saturating_add(steps as u64);
         self.bytes = self.bytes.saturating_add(bytes as u64);
@@ -114,10 +117,11 @@ impl<'a> Environment<'a> {
     }
 }
 
-/// One recorded step of a template's execution, which is replayed for HTML escaping.
+/// A branch decision, loop count or printed value that is recorded while an HTML template executes. The crate `gotmpl`
+/// then replays these events to write the escaped output.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// The condition of an `if` or `with`.
+    /// Whether the condition of an `if` or `with` was true.
     Truth(bool),
     /// The number of iterations of a `range`.
     Times(i64),
@@ -125,13 +129,14 @@ pub enum Event {
     Print(Value),
 }
 
-/// The output of a template's execution: its text, or the recorded steps for HTML escaping.
+/// Collects the output of a template's execution: plain text, or for HTML the events from which the escaped text is
+/// written later.
 pub enum Sink {
     Text(String),
     Record(Vec<Event>),
 }
 
-/// Renders `program` as plain text. Stops once the output exceeds `wanted_bytes`.
+/// Renders the parsed template `program` as plain text. Stops once the output exceeds `wanted_bytes`.
 pub fn render_text(
     set: &Set,
     program: &Program,
@@ -145,7 +150,8 @@ pub fn render_text(
     Ok(Rendered { text: if let Sink::Text(text) = sink { text } else { String::new() }, is_whole })
 }
 
-/// Executes `program`, and records its steps instead of printing. Also returns whether it ran to the end.
+/// Executes the HTML template `program`, and returns its branch decisions, loop counts and printed values, to be
+/// escaped later. The flag is `false` if it stopped early because the output exceeded `wanted_bytes`.
 pub fn record(
     set: &Set,
     program: &Program,
@@ -194,7 +200,8 @@ pub struct Walker<'t> {
     program: &'t Program,
     pub environment: Environment<'t>,
     frames: Vec<Frame<'t>>,
-    /// The variables in scope, the innermost last. Those before the index `base` belong to calling templates.
+    /// The template variables with their values, the innermost last. Those of calling templates are kept too, before
+    /// the index in the field `base`.
     pub variables: Vec<(Arc<str>, Value)>,
     pub base: usize,
     tree: &'t Tree,
@@ -204,12 +211,12 @@ pub struct Walker<'t> {
     depth_max: usize,
 }
 
-/// A list of nodes being walked.
+/// An entry of the execution stack: the body of a block or template that is being executed, and the position in it.
 struct Frame<'t> {
     nodes: &'t [Node],
     next: usize,
     dot: Value,
-    /// The number of variables when the frame was entered.
+    /// The number of template variables that existed before this block. Later ones are dropped when the block ends.
     mark: usize,
     kind: Kind<'t>,
 }
@@ -217,7 +224,7 @@ struct Frame<'t> {
 enum Kind<'t> {
     Block,
     Range(Loop<'t>),
-    /// A template call, with the caller's state to restore.
+    /// The body of a called template. The fields are the caller's variable scope and tree, restored on return.
     Call {
         base: usize,
         tree: &'t Tree,
@@ -228,9 +235,10 @@ struct Loop<'t> {
     pipe: &'t Pipe,
     items: Items,
     next: usize,
-    /// The number of variables at the start of each iteration.
+    /// The number of template variables at the start of each iteration. Any that the loop's body adds are dropped
+    /// before the next iteration.
     mark: usize,
-    /// Index of the event that records the number of iterations.
+    /// The index of this loop's [`Event::Times`] among the events recorded for HTML escaping. `None` for plain text.
     event: Option<usize>,
 }
 
@@ -276,7 +284,8 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// Whether this walk is recorded for HTML. The escaper then applies a final `html` or `urlquery` of an action.
+    /// Whether the template is rendered as HTML, so that its values are recorded and escaped later. An `html` or
+    /// `urlquery` at the end of an action is then left to that later escaping.
     pub fn records(&self) -> bool {
         matches!(self.sink, Sink::Record(_))
     }
@@ -300,7 +309,8 @@ impl<'t> Walker<'t> {
         Ok(())
     }
 
-    /// Executes until the template ends, or until the total of steps exceeds `steps`. Returns whether it ended.
+    /// Executes the template until it ends, or pauses once the rendering has taken more than `steps` steps in all.
+    /// Returns `false` if it has paused.
     fn run(&mut self, steps: u64) -> Walked<bool> {
         while !self.environment.is_cut
             && let Some(frame) = self.frames.last_mut()
@@ -332,7 +342,7 @@ impl<'t> Walker<'t> {
         Ok(())
     }
 
-    /// Drops the innermost frame and its variables.
+    /// Leaves the innermost block or template call, and drops the variables that it declared.
     fn leave(&mut self) {
         let Some(frame) = self.frames.pop() else {
             return;
@@ -433,7 +443,8 @@ impl<'t> Walker<'t> {
         self.otherwise(branch, dot, mark)
     }
 
-    /// Enters the `else` part of `branch`. If there is none, drops the variables from the index `mark` on.
+    /// Enters the `else` part of an `if`, `with` or `range`. If `branch` has none, drops the block's variables, which
+    /// start at the index `mark`.
     fn otherwise(&mut self, branch: &'t Branch, dot: Value, mark: usize) -> Walked<()> {
         match &branch.otherwise {
             Some(nodes) => self.enter(nodes, dot, mark, Kind::Block),
@@ -481,7 +492,7 @@ impl<'t> Walker<'t> {
         self.next_round().map(drop)
     }
 
-    /// Advances the innermost frame, a range, to its next element. Returns false if there is none.
+    /// Starts the next iteration of the `range` on top of the execution stack. Returns `false` if no element is left.
     fn next_round(&mut self) -> Walked<bool> {
         let Some(Frame { kind: Kind::Range(rounds), next, dot, .. }) = self.frames.last_mut() else {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! Pipelines, commands and their arguments.
+//! Evaluates the expressions in a template's actions: pipelines, commands and their arguments.
 
 use std::{fmt, sync::Arc};
 
@@ -54,7 +54,7 @@ impl fmt::Display for At<'_> {
     }
 }
 
-/// The arguments of a command after its first word, and the value piped into it.
+/// The arguments of a function or method call in a template: those written after its name, and the value piped into it.
 #[derive(Clone, Copy)]
 struct Arguments<'t, 'v> {
     given: &'t [Operand],
@@ -348,8 +348,8 @@ impl<'t> Walker<'t> {
         Ok(arguments.piped.cloned().unwrap_or(value))
     }
 
-    /// Evaluates the function `call`. No value is a function here, so it always fails, with Go's error for a
-    /// non-function.
+    /// Evaluates Go's template function `call`, which invokes a function value. Template data never contains one, so
+    /// this always fails, with Go's error message.
     fn call_value(&mut self, dot: &Value, call: At<'t>, arguments: Arguments<'t, '_>) -> Walked<Value> {
         let (first, shown) = match (arguments.given.first(), arguments.piped) {
             (Some(operand), _) => {
@@ -391,7 +391,8 @@ impl<'t> Walker<'t> {
         Ok(values)
     }
 
-    /// Evaluates `operand` as an argument of the type `param`. `param` is `None` for the start of a field chain.
+    /// Evaluates `operand` as an argument, and checks it against the parameter type `param`. `None` accepts any type,
+    /// as for the `(…)` in `(…).Field`.
     fn argument(&mut self, dot: &Value, param: Option<Param>, operand: &'t Operand) -> Walked<Value> {
         self.at = At::Operand(operand);
         let value = match &operand.kind {
@@ -434,7 +435,8 @@ impl<'t> Walker<'t> {
         }
     }
 
-    /// Checks a value against a parameter's type.
+    /// Returns `value` if it can be passed as a parameter of the type `param`, and otherwise Go's error. `None` accepts
+    /// any value.
     fn checked(&self, value: Value, param: Option<Param>) -> Walked<Value> {
         let Some(param) = param else {
             return Ok(value);

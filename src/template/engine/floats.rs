@@ -1,4 +1,4 @@
-//! Floating-point numbers as Go prints them.
+//! Formats floating-point numbers for templates exactly as Go's `fmt` does.
 
 use super::{format::Out, verbs::Spec, verbs::padded};
 
@@ -128,7 +128,8 @@ fn hexadecimal(value: f64, form: char, precision: Option<usize>) -> String {
     if form == 'X' { text.to_ascii_uppercase() } else { text }
 }
 
-/// Rounds to the given number of fractional digits, ties to even.
+/// Rounds a float's binary `mantissa`, which has 60 fractional bits, to `digits` hexadecimal places, ties to even.
+/// Returns the new mantissa and exponent.
 fn rounded(mantissa: u64, exponent: i64, digits: usize) -> (u64, i64) {
     let dropped_bits = 60 - 4 * u32::try_from(digits).unwrap_or(15).min(15);
     let unit = 1_u64 << dropped_bits;
@@ -200,7 +201,8 @@ fn positional(digits: &str, exponent: i64) -> String {
     format!("{before}.{after}")
 }
 
-/// Applies the `#` flag to the formatted number `text`: it always gets a point, and trailing zeros for `%g`.
+/// Applies the `#` flag of `printf` to the formatted float `text`: adds a decimal point if there is none, and trailing
+/// zeros for `%g` and `%x`. `form` is the verb.
 fn with_point(text: String, form: char, precision: Option<usize>) -> String {
     let mark: &[char] = if matches!(form, 'x' | 'X') { &['p', 'P'] } else { &['e', 'E'] };
     let (mantissa, exponent) = match text.find(mark) {

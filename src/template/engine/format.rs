@@ -115,7 +115,7 @@ struct Printf<'a> {
     reordered: bool,
 }
 
-/// Go's limit for a width, precision or index.
+/// Go's limit for a width, precision or argument index in a `printf` format.
 const NUMBER_MAX: u64 = 1_000_000;
 
 impl Printf<'_> {
@@ -244,7 +244,8 @@ impl Printf<'_> {
         }
     }
 
-    /// Reads a number. If it is too large, the rest of the format is skipped.
+    /// Parses the number at the current position of a `printf` format. Returns `None` if there is none or it is too
+    /// large. In the latter case the rest of the format is skipped.
     fn number(&mut self) -> Option<usize> {
         let digits = self.rest.len() - self.rest.trim_start_matches(|c: char| c.is_ascii_digit()).len();
         let text = self.rest.get(..digits).unwrap_or("");
@@ -264,8 +265,8 @@ impl Printf<'_> {
         }
     }
 
-    /// Parses an argument index such as `[3]`, which selects the next argument. Returns whether there was one, and
-    /// clears `good` if it is invalid.
+    /// Parses an argument index such as `[3]` in a `printf` format, and makes that argument the next one. Returns
+    /// whether there was an index. Sets `good` to `false` if it is invalid.
     fn index(&mut self, good: &mut bool) -> bool {
         let Some(inner) = self.rest.strip_prefix('[') else {
             return false;
@@ -320,8 +321,8 @@ fn bad_verb(out: &mut Out, value: &Value, spec: &Spec) {
     out.push(')');
 }
 
-/// Prints `value` according to `spec`. `erroring` is set inside an error such as `%!d(…)`, where `String` methods are
-/// not called.
+/// Prints `value` as the `printf` directive `spec` asks. `erroring` is set while the value is shown inside a format
+/// error such as `%!d(…)`, where Go does not call `String` methods.
 fn print(out: &mut Out, value: &Value, spec: &Spec, erroring: bool) {
     if out.overflowed {
         return;

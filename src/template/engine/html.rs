@@ -1,10 +1,11 @@
-//! HTML templates. This engine executes them, and the crate `gotmpl` escapes each value according to its context.
+//! Renders HTML templates. Carillon's engine executes them, and the crate `gotmpl` only escapes each printed value for
+//! its HTML context.
 //!
-//! Each template gets a *mirror*: a `gotmpl` tree with the same texts and the same shape, in which every pipeline is a
-//! call that returns the next recorded event. `gotmpl` analyses the mirror as HTML and adds escapers to each printing
-//! action. To render, the real template is executed and recorded ([`super::exec::Event`]). Then the mirror is executed,
-//! and replays the recorded branches, iterations and printed values. So `gotmpl` only escapes, and all values and
-//! errors come from this engine.
+//! Rendering has two passes. First the real template is executed, and its branch decisions, loop counts and printed
+//! values are recorded as events ([`super::exec::Event`]). Then `gotmpl` executes a *mirror* of the template: a copy
+//! with the same texts and blocks, in which every pipeline just returns the next recorded event. `gotmpl` has analysed
+//! the mirror as HTML, and added escapers to each printing action. So all values and execution errors come from the
+//! first pass.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,12 +37,14 @@ use crate::{
     },
 };
 
-/// The `gotmpl` mirror of a configured string and of the templates that it calls, with escapers added.
+/// A template prepared for HTML escaping. It is a copy for the crate `gotmpl`, with escapers added, whose actions print
+/// the values that were recorded while the real template ran.
 pub struct Plan {
     template: gotmpl::html::Template,
 }
 
-/// Renders a program as HTML.
+/// Renders the parsed template `program` as HTML, with each printed value escaped for its context. Stops once the
+/// output exceeds `wanted_bytes`.
 pub fn render(
     set: &Set,
     program: &Program,
@@ -61,8 +64,8 @@ pub fn render(
 }
 
 impl Plan {
-    /// Returns the plan for `program`, which is built at the first call and cached. An error in the template is cached
-    /// too, but a failure to spawn the analysis thread is not.
+    /// Returns `program` prepared for HTML escaping. The first call analyses it on a thread with a stack of
+    /// `stack_bytes`. The result is cached even if it is an error, unless the thread could not be started.
     pub fn of(set: &Set, program: &Program, stack_bytes: usize) -> Result<Arc<Self>, TemplateError> {
         let mut known = program.plan.lock();
         if let Some(plan) = &*known {
@@ -87,11 +90,11 @@ impl Plan {
         })
     }
 
-    /// Runs `gotmpl`'s escaping analysis on the mirrored `trees`.
+    /// Has the crate `gotmpl` analyse the templates `trees` as HTML and add escapers. `positions` locates errors.
     ///
-    /// `gotmpl` rewrites the body of a range, and then analyses the rewritten body again for the second iteration. By
-    /// then a call of "ink" has become a call of "ink$htmltemplate_stateCSS", which it cannot find. So each such name
-    /// gets a copy of the template, and the analysis is repeated.
+    /// `gotmpl` analyses the body of a `range` twice. The first pass renames the templates that the body calls, such as
+    /// `x` to `x$htmltemplate_stateCSS`, and the second pass cannot find them. So a copy of the template is added under
+    /// each missing name, and the analysis is repeated.
     fn analyse(
         mut trees: BTreeMap<String, mirror::ListNode>,
         positions: &[SourcePosition],
@@ -119,9 +122,9 @@ impl Plan {
         }
     }
 
-    /// Returns the indices of the `events` whose values are printed as JavaScript expressions, where lists and structs
-    /// become JSON. It replays with a number in place of each such value, because only in that context is a number
-    /// padded with spaces.
+    /// Returns the indices of the recorded `events` that print a value as a JavaScript expression, where lists and
+    /// structs must become JSON. To find them, it does a trial rendering with a number in place of each such value:
+    /// only in JavaScript does the escaper pad a number with spaces.
     fn probe(&self, events: &Arc<Vec<Event>>) -> Result<BTreeSet<usize>, TemplateError> {
         let replay = Arc::new(Mutex::new(Replay { probing: true, ..Replay::new(events, &BTreeSet::new()) }));
         self.execute(&replay)?;
@@ -148,8 +151,8 @@ impl Plan {
     }
 }
 
-/// Returns the name and the tree of the template copy that `gotmpl` reports as missing, or `None` for any other error.
-/// The name has to be parsed from the error's `description`.
+/// Handles the `gotmpl` error that a template such as `x$htmltemplate_stateCSS` is missing: returns that name, parsed
+/// from the error's `description`, and a copy of `x` to add under it. `None` for any other error.
 fn missing_copy(trees: &BTreeMap<String, mirror::ListNode>, description: &str) -> Option<(String, mirror::ListNode)> {
     let at = description.rfind("$htmltemplate_")?;
     let context = description.get(at..)?.strip_suffix('"')?;
@@ -172,18 +175,20 @@ fn escape_error(name: &str, line: usize, description: &str, positions: &[SourceP
     })
 }
 
-/// Builds the `gotmpl` mirror of a program and of every template that it can call.
+/// Translates a template, and every template that it can call, into syntax trees for the crate `gotmpl`, which does the
+/// HTML escaping.
 struct Builder<'a> {
     set: &'a Set,
     program: &'a Program,
     trees: BTreeMap<String, mirror::ListNode>,
-    /// The source position of each mirrored node. A node's "line" is its index here, from 1.
+    /// The source position of each node that was translated for `gotmpl`. A node's line number in `gotmpl` is its index
+    /// here plus one, so that errors can be traced back to the source.
     positions: Vec<SourcePosition>,
 }
 
 struct SourcePosition {
     location: String,
-    /// The pipeline, for error messages.
+    /// The text of the pipeline at this source position, which error messages quote.
     action: String,
 }
 
@@ -238,8 +243,8 @@ impl Builder<'_> {
         Ok(mirror::ListNode { pos: mirror::Pos::new(0, 0), nodes })
     }
 
-    /// Moves `nodes` into a new template, and returns a call of it. `gotmpl` always analyses a called template as it
-    /// was written, and not in rewritten form.
+    /// Moves `nodes` into a new template, and returns a call of it. This protects them inside a `range`, whose body
+    /// `gotmpl` rewrites and analyses again. A called template is always analysed as it was written.
     fn called(&mut self, pos: mirror::Pos, nodes: Vec<mirror::Node>) -> mirror::Node {
         let name = format!("\u{0}{}", self.positions.len());
         self.trees.insert(name.clone(), mirror::ListNode { pos, nodes });
@@ -316,12 +321,14 @@ fn call(pos: mirror::Pos, name: &str) -> mirror::Node {
     mirror::Node::Template(mirror::TemplateNode { pos, name: SmolStr::from(name), pipe })
 }
 
-/// Returns the expression `$`. Everywhere in the mirror, `$` is the function that returns the next recorded event.
+/// Returns the expression `$`. In the trees built for `gotmpl`, `$` is a function that yields the next condition, loop
+/// count or value recorded from the real template.
 fn top(pos: mirror::Pos) -> mirror::Expr {
     mirror::Expr::Variable(pos, SmolStr::from("$"), Vec::new())
 }
 
-/// Returns the command `call $`, which yields the next recorded event.
+/// Returns the `gotmpl` command `call $`, which yields the next condition, loop count or value recorded from the real
+/// template.
 fn next_event_call(pos: mirror::Pos) -> mirror::CommandNode {
     mirror::CommandNode { pos, args: vec![mirror::Expr::Identifier(pos, SmolStr::from("call")), top(pos)] }
 }
@@ -334,8 +341,8 @@ fn pipe_of(pos: mirror::Pos, commands: Vec<mirror::CommandNode>) -> mirror::Pipe
     mirror::PipeNode { pos, decl: Vec::new(), commands, is_assign: false }
 }
 
-/// Returns the mirror of an action's `pipe`, including the escapers `html` and `urlquery` that the template applies
-/// itself. The analysis merges a final escaper with its own, and rejects any other.
+/// Translates an action's `pipe` for `gotmpl`: it fetches the action's recorded value, and keeps any calls of `html`
+/// and `urlquery`. `gotmpl` merges such a call with its own escapers if it comes last, and rejects it otherwise.
 fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
     let mut commands = vec![next_event_call(pos)];
     for (i, command) in pipe.commands.iter().enumerate() {
@@ -351,18 +358,21 @@ fn action_pipe(pos: mirror::Pos, pipe: &Pipe) -> mirror::PipeNode {
     pipe_of(pos, commands)
 }
 
-/// The state of a replay.
+/// Feeds the events that were recorded from a template's execution to `gotmpl` one by one, while `gotmpl` writes the
+/// escaped HTML.
 struct Replay {
     events: Arc<Vec<Event>>,
     next: usize,
-    /// The indices of the events whose values are printed inside a script.
+    /// The indices of the recorded events that print a value as a JavaScript expression, and so need JSON.
     in_script: BTreeSet<usize>,
     probing: bool,
-    /// While probing, the index of the event whose composite value is written next.
+    /// The index of the recorded event whose placeholder is written next. It is set only in the trial rendering that
+    /// finds out which values are printed inside JavaScript.
     awaited: Option<usize>,
 }
 
-/// The placeholder for a composite value while probing.
+/// The number that stands in for lists, structs and similar values in a trial rendering. If the escaper changes it, the
+/// value is printed inside JavaScript.
 const PROBE: i64 = 7;
 
 impl Replay {
@@ -390,7 +400,7 @@ impl Replay {
     }
 }
 
-/// Whether a value is written in a script as something other than its quoted text.
+/// Whether `event` prints a value that must be converted to JSON inside JavaScript, such as a list, map, time or float.
 fn is_composite(event: &Event) -> bool {
     match event {
         Event::Print(list @ Value::List(_)) => stringer_text(list).is_none(),
@@ -422,7 +432,8 @@ fn printed(value: &Value) -> EngineValue {
     }
 }
 
-/// An output buffer with a size limit. While probing, it records instead which composite values are in a script.
+/// The size-limited buffer that `gotmpl` writes HTML to. In a trial rendering it discards the text, and only notes
+/// which values are printed inside JavaScript.
 struct Output {
     text: String,
     full: bool,

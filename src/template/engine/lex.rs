@@ -185,7 +185,8 @@ impl<'a> Lexer<'a> {
         State::Text
     }
 
-    /// Skips the closing delimiter of an action or comment, and the white space that it trims.
+    /// Skips the closing `}}` of an action or comment. If `trims` is set, the delimiter is ` -}}`, and the white space
+    /// after it is skipped too.
     fn close(&mut self, trims: bool) {
         self.skip(if trims { 2 } else { 0 } + RIGHT.len());
         if trims {
@@ -195,8 +196,8 @@ impl<'a> Lexer<'a> {
         self.ignore();
     }
 
-    /// Returns whether the closing delimiter at the current position trims what follows, or `None` if there is no
-    /// delimiter.
+    /// Checks for a closing delimiter at the current position. Returns `Some(true)` for ` -}}`, which trims the white
+    /// space after it, `Some(false)` for `}}`, and otherwise `None`.
     fn at_right_delim(&self) -> Option<bool> {
         let rest = self.rest();
         if starts_with_right_trim(rest) && rest.get(2..).unwrap_or("").starts_with(RIGHT) {
@@ -246,7 +247,8 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Reads the token that begins with `c`, which starts no space, name or number.
+    /// Reads a token that begins with the punctuation character `c`: an operator, parenthesis, quoted literal, field or
+    /// variable.
     fn punctuation(&mut self, c: char) -> State {
         self.next();
         match c {

@@ -1,35 +1,41 @@
 //! Resource limits of templates. Exceeding one ends the rendering with an error that names it.
 
-/// The capacity of the cache of parsed template strings. It is meant to hold all strings of a large configuration. Only
-/// strings from files that change, such as `url_file`, add to those.
+/// The capacity of the cache of parsed template strings. It is meant to hold all strings of a large configuration. More
+/// strings appear only when a file such as a `url_file` changes.
 pub const PARSED_MAX: usize = 16_384;
 /// The maximum nesting depth of blocks and parentheses in one template.
 pub const NESTING_MAX: usize = 100;
 /// The maximum nesting depth of ranges in an HTML template. It is low, because the escaper visits each range's body
 /// twice.
 pub const HTML_RANGE_NESTING_MAX: usize = 10;
-/// The maximum number of template copies that the HTML analysis may need. A copy is needed for a call or escaper inside
-/// both a range and a tag, and each costs one more analysis.
+/// The maximum number of template copies that are made to work around a limitation of the HTML escaper `gotmpl`. A
+/// template call or escaping function inside both a `range` and an HTML tag needs a copy, and each copy repeats the
+/// escaper's analysis.
 pub const HTML_COPIES_MAX: usize = 500;
 /// The maximum depth of template calls, counting the blocks around them.
 pub const DEPTH_MAX: usize = 10_000;
-/// The maximum depth of template calls in HTML, where `gotmpl` recurses and stops at 200.
+/// The maximum depth of template calls in an HTML template. It stays below 200, at which the escaping crate `gotmpl`
+/// stops its recursion.
 pub const HTML_DEPTH_MAX: usize = 150;
-/// The maximum depth of templates and blocks that the HTML analysis follows.
+/// The maximum depth of nested template calls and blocks in an HTML template. It is checked before the escaping
+/// analysis, which recurses that deep.
 pub const HTML_CHAIN_MAX: usize = 300;
 pub const HTML_ANALYSIS_STACK_BYTES: usize = 64 << 20;
 /// The maximum number of steps in one rendering, such as tree nodes visited and list elements copied. A mail about
 /// 10,000 alerts takes about two million. The limit is lower in tests, which run unoptimised.
 pub const STEPS_MAX: u64 = if cfg!(test) { 1_000_000 } else { 10_000_000 };
-/// The number of steps, a few milliseconds of work, after which a rendering continues off the runtime's worker threads.
+/// The number of execution steps (a few milliseconds of work) after which a rendering counts as blocking work, so that
+/// it does not hold up the async runtime's other tasks.
 pub const QUICK_STEPS: u64 = 20_000;
 /// The maximum total number of bytes that functions return and actions print in one rendering.
 pub const BYTES_MAX: u64 = if cfg!(test) { 32 << 20 } else { 256 << 20 };
-/// The longest text a function may return, and the longest output.
+/// The maximum size of a template function's result, and of a template's whole output.
 pub const TEXT_BYTES_MAX: usize = if cfg!(test) { 8 << 20 } else { 32 << 20 };
-/// The number of bytes of JSON that `toJson` may pass to a function or variable, even if the output's limit is lower.
+/// The size up to which `toJson` keeps its result whole for another function or a variable, even if the template's
+/// output is cut at a smaller size. A function such as `trunc` may still make the result fit.
 pub const PASSED_JSON_BYTES: usize = 1 << 20;
-/// The maximum number of pieces that one text may be split into. Each takes far more memory than its separator did.
+/// The maximum number of pieces that a template function may split one text into. A piece takes far more memory than
+/// the separator that it replaces.
 pub const PIECES_MAX: usize = 100_000;
 /// The maximum nesting depth of lists and maps.
 pub const VALUE_DEPTH_MAX: u16 = 100;

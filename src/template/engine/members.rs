@@ -1,4 +1,5 @@
-//! Fields and methods of values.
+//! Implements the Go fields and methods that templates can use on values, such as `.Alerts.Firing` or
+//! `.StartsAt.Format`.
 
 use std::sync::Arc;
 
@@ -14,16 +15,17 @@ use crate::template::{
     gotime::{self, Moment, Zone},
 };
 
-/// A method's implementation, given its receiver and arguments. The error is the message.
+/// The implementation of a method that templates can call. It takes the value that it is called on and the arguments,
+/// and returns the result or an error message.
 pub type Call = fn(&Value, &[Value]) -> Result<Value, String>;
 
-/// A method's parameters and implementation.
+/// A Go method that templates can call on a value: its parameter types and its implementation.
 pub struct Method {
     pub params: &'static [Param],
     pub call: Call,
 }
 
-/// The result of looking up `.Name` on a value.
+/// The result of looking up a field or method, such as `.Name`, on a template value.
 pub enum Member {
     Method(Method),
     Field(Value),
@@ -34,7 +36,8 @@ pub enum Member {
     None,
 }
 
-/// Looks up a field or method. The caller looks up map keys if there is none.
+/// Looks up the field or method `name` of `value`. Map keys are not looked up; the caller tries them after
+/// [`Member::None`].
 pub fn member(value: &Value, name: &str) -> Member {
     if let Some(method) = method(value, name) {
         return Member::Method(method);
@@ -336,7 +339,8 @@ fn duration_method(name: &str) -> Option<Method> {
     Some(Method { params: &[], call })
 }
 
-/// Converts whole units and the remainder separately, as Go does, so that the last digits agree.
+/// Converts the duration `nanos` to a number of units that are `unit` nanoseconds long, as for Go's `Duration.Hours`.
+/// Whole units and the remainder are converted separately, so that the last digits agree with Go's.
 fn in_units(nanos: i64, unit: f64) -> f64 {
     let whole = nanos / unit as i64;
     let rest = nanos % unit as i64;

@@ -1,8 +1,8 @@
-//! Go's template language, without anything of Alertmanager's.
+//! Implements Go's template language. Alertmanager's own functions and built-in templates are in the parent module.
 //!
-//! `lex` and `parse` build the tree of `ast`. `exec` and `expression` execute it over the values of `value`, with
-//! `members` (fields and methods), `builtins` (Go's functions) and `format` (Go's `fmt`). `html` lets the crate
-//! `gotmpl` escape each printed value for its context.
+//! `lex` and `parse` build the syntax tree, which `ast` defines. `exec` and `expression` execute it. `value` defines
+//! the values, `members` their fields and methods, `builtins` Go's functions, and `format` Go's `fmt`. `html` has the
+//! crate `gotmpl` escape each printed value for its context.
 
 pub(super) mod ast;
 pub(super) mod builtins;

@@ -1,4 +1,4 @@
-//! Go's number, character and string literals.
+//! Parses the number, character and string literals in templates by Go's rules.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! Parameter types of functions and methods.
+//! Describes the parameters of template functions and methods, so that a call's arguments can be checked as in Go.
 
 use super::value::{IntType, ListKind, Value};
 
-/// The type of one parameter.
+/// The Go type that a template function or method expects for one parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Param {
     Any,
@@ -18,7 +18,8 @@ pub enum Param {
     Zone,
 }
 
-/// The parameters of a function: fixed ones, then any number of one more type.
+/// The parameter types of a template function: the fixed parameters, and the type of any further arguments if it is
+/// variadic.
 #[derive(Clone, Copy, Debug)]
 pub struct Signature {
     pub fixed: &'static [Param],
@@ -31,7 +32,7 @@ impl Signature {
         self.fixed.get(index).copied().or(self.variadic).unwrap_or(Param::Any)
     }
 
-    /// Checks the number of arguments.
+    /// Checks that the function `name` accepts `given` arguments. The error is Go's message.
     pub fn check_count(&self, name: &str, given: usize) -> Result<(), String> {
         let wanted = self.fixed.len();
         match self.variadic {

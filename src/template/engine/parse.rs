@@ -1,4 +1,4 @@
-//! Parses tokens into trees. Rejects what Go's parser rejects, with the same message.
+//! Parses template text into syntax trees. Rejects what Go's parser rejects, with the same message.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -48,7 +48,7 @@ struct Parser<'a> {
     trees: Trees,
 }
 
-/// How a list of nodes ended.
+/// The action that closed the body of a block: `{{end}}` or `{{else}}`.
 enum End {
     End,
     Else,

@@ -1,4 +1,5 @@
-//! Checks the call graph of templates, because the HTML analysis recurses along it.
+//! Checks the call graph of an HTML template before it is analysed for escaping, because that analysis follows the
+//! calls recursively and could overflow the stack.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -18,7 +19,7 @@ pub fn called(nodes: &[Node]) -> Vec<Arc<str>> {
 
 struct Call {
     name: Arc<str>,
-    /// The number of blocks around the call, counting the template's body.
+    /// How deeply this template call is nested in `if`, `with` and `range` blocks. It is 1 outside of any block.
     depth: usize,
 }
 
@@ -28,7 +29,8 @@ fn calls(nodes: &[Node]) -> Vec<Call> {
     found
 }
 
-/// Appends the template calls in `nodes` to `found`. The recursion is bounded by the parser's nesting limit.
+/// Appends the template calls in `nodes` to `found`. `depth` is the block nesting depth of `nodes`. The recursion is
+/// bounded by the parser's nesting limit.
 fn collect(nodes: &[Node], depth: usize, found: &mut Vec<Call>) {
     for node in nodes {
         match node {
@@ -42,7 +44,7 @@ fn collect(nodes: &[Node], depth: usize, found: &mut Vec<Call>) {
     }
 }
 
-/// Whether the text around the actions, which may be a script, has a backquote.
+/// Whether the literal text in `nodes` has a backquote, which may start a JavaScript template literal.
 fn has_backquote(nodes: &[Node]) -> bool {
     nodes.iter().any(|node| match node {
         Node::Text { text } => text.contains('`'),
@@ -53,8 +55,9 @@ fn has_backquote(nodes: &[Node]) -> bool {
     })
 }
 
-/// Rejects programs that the HTML analysis cannot handle: chains of calls that are too long, and recursion around
-/// JavaScript template literals, which creates an unbounded number of contexts.
+/// Rejects an HTML template that the escaping analysis cannot handle. Its chains of template calls must not be too
+/// long. It also must not combine recursion with backquotes, because JavaScript template literals could then nest
+/// without end.
 pub fn check(set: &Set, program: &Program) -> Result<(), TemplateError> {
     let mut walk =
         Walk { set, program, depths: HashMap::new(), open: HashSet::new(), recursive: false, literals: false };
@@ -71,7 +74,7 @@ pub fn check(set: &Set, program: &Program) -> Result<(), TemplateError> {
 struct Walk<'a> {
     set: &'a Set,
     program: &'a Program,
-    /// The greatest depth at which a template has been visited.
+    /// For each template name, the greatest nesting depth of calls and blocks at which it has been reached so far.
     depths: HashMap<Arc<str>, usize>,
     open: HashSet<Arc<str>>,
     recursive: bool,

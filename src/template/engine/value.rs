@@ -13,16 +13,18 @@ use crate::{
 
 #[derive(Clone, Debug)]
 pub enum Value {
-    /// No value at all: `template "x"` without argument, or what a nil interface becomes in a pipeline.
+    /// No value at all. It is the `.` of a template that is called without an argument, and what a nil interface
+    /// becomes in a pipeline.
     Nil,
-    /// An `interface{}` that holds nothing: a missing key of a `dict`.
+    /// A Go `interface{}` that holds nil, such as the value of a key that a `dict` lacks.
     NilAny,
     Bool(bool),
     Int(i64, IntType),
     Float(f64),
     Complex(f64, f64),
     Text(Arc<str>),
-    /// Text that the HTML engine does not escape in the matching context.
+    /// Text that is marked as safe HTML or as a safe URL. An HTML template does not escape it where that kind of
+    /// content is expected.
     Marked(Mark, Arc<str>),
     List(Arc<List>),
     Map(Arc<Map>),
@@ -66,7 +68,7 @@ pub enum ListKind {
     Any,
     /// `[]string`, made by `stringSlice`.
     Strings,
-    /// The result of `Names` and `Values`, which has the method `Join`.
+    /// A list of strings that has the method `Join`. The methods `Names` and `Values` of a label set return it.
     JoinableStrings,
     Alerts,
     /// `[]template.Alert`, the result of `.Firing`, `.Resolved` and `.New`. Unlike `Alerts`, it has no methods.
@@ -94,8 +96,8 @@ impl Map {
     }
 }
 
-/// Returns the nesting depth of a container of `elements`. Fails above the limit, because dropping and printing
-/// recurse.
+/// Returns the nesting depth of a list or map that holds `elements`. Fails above `VALUE_DEPTH_MAX`, because dropping
+/// and printing a deeper value could overflow the stack.
 fn depth_over<'a>(elements: impl Iterator<Item = &'a Value>) -> Result<u16, String> {
     let inner = elements.map(Value::depth).max().unwrap_or(0);
     if inner >= limits::VALUE_DEPTH_MAX {
@@ -104,7 +106,8 @@ fn depth_over<'a>(elements: impl Iterator<Item = &'a Value>) -> Result<u16, Stri
     Ok(inner + 1)
 }
 
-/// The basic kinds that comparisons distinguish.
+/// The category of a value for comparison functions such as `eq` and `lt`, which treat the Go types of one category
+/// alike.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Basic {
     Bool,
@@ -142,7 +145,7 @@ impl Value {
         }
     }
 
-    /// Go's name of the type.
+    /// Returns the name of this value's Go type, as error messages show it.
     pub fn type_name(&self) -> &'static str {
         match self {
             Value::Nil | Value::NilAny => "interface {}",
@@ -196,7 +199,7 @@ impl Value {
         }
     }
 
-    /// The text of a string or marked string.
+    /// Returns the text if the value is a string, including one that is marked as safe HTML or as a safe URL.
     pub fn as_text(&self) -> Option<&Arc<str>> {
         match self {
             Value::Text(text) | Value::Marked(_, text) => Some(text),

@@ -1,4 +1,5 @@
-//! The verbs of `printf` for booleans, integers and texts. Each function returns whether it supports the verb.
+//! Formats booleans, integers and strings for `printf` verbs such as `%t`, `%d` and `%s`. Each formatter returns
+//! `false` if the verb does not apply to its type.
 
 use std::fmt::Write as _;
 

@@ -13,8 +13,8 @@ use super::engine::{
     value::{IntType, Value},
 };
 
-/// The number of bytes of text arguments that count as one step. Searching a long text is work although its result is
-/// small.
+/// The number of bytes of string arguments that count as one step towards a rendering's limit on work. Searching a long
+/// string takes time even if the result is small.
 const BYTES_PER_STEP: usize = 64;
 
 pub fn signature(name: &str) -> Option<Signature> {
@@ -34,7 +34,7 @@ pub fn signature(name: &str) -> Option<Signature> {
     Some(Signature { fixed, variadic })
 }
 
-/// Calls the function `name`. `args` must match its signature.
+/// Calls the Sprig template function `name`. `args` must match its signature.
 pub fn call(name: &str, args: &[Value], environment: &mut Environment<'_>) -> Result<Value, String> {
     use Value::{Bool, Float, Int, Text};
 

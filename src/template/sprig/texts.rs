@@ -17,8 +17,8 @@ pub fn replace(text: &str, old: &str, new: &str) -> Result<String, String> {
     Ok(text.replace(old, new))
 }
 
-/// Returns the whole characters within the first `bytes` bytes of `text`, or within the last bytes if `bytes` is
-/// negative.
+/// Implements `trunc`: keeps the first `bytes` bytes of `text`, or the last ones if `bytes` is negative. A character
+/// that would be split is left out.
 pub fn truncate(text: &str, bytes: i64) -> &str {
     let length = usize::try_from(bytes.unsigned_abs()).unwrap_or(usize::MAX);
     if bytes >= 0 {
