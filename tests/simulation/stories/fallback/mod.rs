@@ -120,6 +120,17 @@ impl Life {
         self.alerts.len() > LISTED
     }
 
+    /// Drops a storm's requests to the pager about alerts that end during the outage. Whether a last retry still delivers
+    /// such an alert depends on its jitter, which differs between two plays, and a storm has many such alerts.
+    fn comparable(&self, mut requests: Vec<Request>) -> Vec<Request> {
+        if self.is_storm() {
+            let ended = Vec::from_iter(self.alerts.iter().filter(|alert| alert.during.end < self.outage.1.end));
+            let is_of_ended = |request: &Request| ended.iter().any(|alert| request.group.contains(&alert.instance));
+            requests.retain(|request| request.kind != services::PAGER || !is_of_ended(request));
+        }
+        requests
+    }
+
     /// All alerts are critical, so the two last rules could apply only to an alarm.
     fn config(&self, has_fallback: bool) -> String {
         let fallback = json!({
@@ -216,7 +227,8 @@ fn the_fallback_keeps_its_promises() {
         let requests = life.play(seed, true);
         let harms_of = if life.is_storm() { storm_judge::harms } else { judge::harms };
         let mut harms = harms_of(&life, &requests);
-        harms.extend(judge::changed_messages(&requests, &life.play(seed, false)));
+        let [with_route, without] = [requests.clone(), life.play(seed, false)].map(|all| life.comparable(all));
+        harms.extend(judge::changed_messages(&with_route, &without));
 
         if !harms.is_empty() {
             println!("seed {seed}: {life:?}");
