@@ -63,7 +63,7 @@ pub fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
 
 impl Intake {
     /// Stores posted alerts, and returns how many were refused for lack of memory. A post that only refreshes a known
-    /// alert updates the times in its shared entry. All other changes go on to [`Intake::changed`].
+    /// alert updates that alert's times in place. All other changes are passed on by [`Intake::changed`].
     pub fn accept(&self, batch: &[Posted<'_>], now: Time) -> usize {
         log_received(batch, now);
         let outcome = self.alerts.put(batch, now);
@@ -127,7 +127,7 @@ impl Intake {
     }
 
     /// Propagates `changes`, which the alert store has already applied, to the disk, the peers and the dispatcher. Then
-    /// enforces the memory budget.
+    /// evicts alerts if they exceed their memory limit.
     pub fn changed(&self, changes: &[(Arc<Entry>, Change)], origin: Origin, now: Time) {
         match origin {
             Origin::Sender => self.persister.persist_changes(changes),
@@ -151,7 +151,8 @@ impl Intake {
         self.keep_budget(now);
     }
 
-    /// Charges the groups' memory to the budget for alerts, and removes the alerts that the store has evicted.
+    /// Enforces the memory limit for alerts, against which the aggregation groups' memory counts too. Alerts that the
+    /// store evicts to stay within it are also removed from the groups, the disk and the caches.
     pub fn keep_budget(&self, now: Time) {
         loop {
             let evicted = self.alerts.take_evicted(self.dispatcher.groups_bytes(), now);

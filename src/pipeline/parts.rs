@@ -1,4 +1,5 @@
-//! The dependencies that the components of the dispatcher share.
+//! Defines [`DispatcherParts`], the bundle of stores, clock and settings from which each component of the dispatcher is
+//! constructed.
 
 use std::sync::Arc;
 

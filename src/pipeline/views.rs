@@ -31,13 +31,14 @@ pub struct GroupSnapshot {
     pub next_flush: Time,
     /// Whether the group has been flushed at least once.
     pub has_flushed: bool,
-    /// The stage and the names of the time intervals that mute the route at the time of the snapshot; `None` if the
-    /// route is not muted.
+    /// The time intervals that mute the route at the time of the snapshot: whether they are its active or its mute
+    /// intervals, and their names. `None` if the route is not muted.
     pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
     group: Arc<Group>,
 }
 
-/// The status of one integration for one group.
+/// The state of one group's notifications to one integration, for display: the last one sent, any in progress, and
+/// which node sends next.
 #[derive(Clone, Debug, PartialEq)]
 pub struct IntegrationStatus {
     /// The kind of integration, such as `webhook`. `index` is its position among the receiver's integrations of that
@@ -51,10 +52,11 @@ pub struct IntegrationStatus {
     pub delivery: Option<DeliveryStatus>,
     /// The names of the nodes, in the order in which they may send. Empty without a cluster.
     pub order: Vec<Arc<str>>,
-    /// The peer that has announced that it is about to send or is sending, and which of the two; `None` if no peer has.
+    /// The peer that is handling the notification, and whether it is asking for permission to send or is sending;
+    /// `None` if no peer is doing either.
     pub holder: Option<(Arc<str>, claims::ClaimPhase)>,
-    /// When the alert passed to `Inspector::statuses` was last notified as firing. `resolved` is the same for its
-    /// resolution.
+    /// When one particular alert was last notified as firing: the alert that the caller passed to
+    /// `Inspector::statuses`. `None` if it never was, or if no alert was passed.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
 }
@@ -243,7 +245,8 @@ impl GroupSnapshot {
     }
 }
 
-/// Collects the state of a group's integrations from the log, the deliveries and the peers.
+/// Builds the status of a group's integrations for display, from the notification log, the queue of unsent
+/// notifications and the peers' announcements.
 pub(crate) struct Inspector {
     nflog: Arc<Nflog>,
     peer: Peer,

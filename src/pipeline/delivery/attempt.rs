@@ -22,11 +22,11 @@ use crate::{
     },
 };
 
-/// One try to send a notification, from the wait stage to the receiver's answer. It occupies a slot of the
-/// `AttemptLimiter`.
+/// One try to send a notification, from the wait stage to the receiver's answer. While it exists, it counts against the
+/// limits on concurrent attempts in `AttemptLimiter`.
 pub(crate) struct Attempt {
     pub target: Target,
-    /// When the notification became due.
+    /// When a flush first found that the notification has to be sent.
     pub since: Instant,
     /// How many attempts failed before this one.
     pub failures: u32,
@@ -36,21 +36,26 @@ pub(crate) struct Attempt {
     pub deferred_until: Option<Instant>,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
-    /// The timeout of the request, unless a peer has announced a longer one.
+    /// The timeout of the request as this node's earlier attempts have left it. The wait stage may still adjust it, for
+    /// example if a peer has announced a longer one.
     pub limit: Duration,
     pub send_deadline: SendDeadline,
-    /// The longest wait for the cluster's Alertmanagers that has applied since the notification became due.
+    /// The extra wait that lets Alertmanagers with earlier positions in the cluster send first. It is kept across
+    /// attempts, so that it does not shrink while any of them is still a member.
     pub delay: Duration,
-    /// Whether the send deadline has cut short one of this attempt's waits.
+    /// Whether the attempt stopped waiting for the peers, for gossip to settle or in the queue, because its deadline
+    /// for sending had come.
     pub is_forced: bool,
-    /// The trace of the flush that found the notification due.
+    /// The tracing context of the flush that started the notification. The attempt's spans join that trace.
     pub trace: Option<trace::Context>,
-    /// The span of that flush, which stays open while the attempt runs. It is empty unless the flush itself started
-    /// this attempt.
+    /// The tracing span of the flush that started this attempt, kept here so that it stays open while the attempt runs.
+    /// It is empty if no flush started the attempt directly, as for a retry.
     pub flush_span: Span,
-    /// The group's count of flushes when the content was built; `None` before it is built.
+    /// How often the group had been flushed when this attempt's message was built; `None` before it is built. It shows
+    /// afterwards whether another flush happened during the attempt.
     pub flush: Option<u64>,
-    /// The content that the flush built, if it started this attempt. An attempt that had to wait builds its own.
+    /// The message that the flush has already built, if the flush started this attempt. An attempt that had to wait
+    /// builds its own.
     pub prepared: Option<Content>,
     /// The request of this attempt; `None` until sending begins.
     pub request: Option<Request>,
@@ -59,31 +64,33 @@ pub(crate) struct Attempt {
 /// A summary of the request that an attempt sends.
 pub(crate) struct Request {
     pub reason: Option<Reason>,
-    /// The silence whose end caused this repeat; `None` if the notification has another cause.
+    /// The silence whose end caused this notification to be repeated; `None` if the notification has another cause.
     pub silence_ended: Option<SilenceId>,
-    /// The first alerts that caused the message, in a large group only: see [`Content::causes`].
+    /// A limited number of the alerts that caused the message, for the decision log. It is empty unless the group is
+    /// too large to be logged in full: see [`Content::causes`].
     pub causes: Vec<AlertHash>,
     /// The hashes of all firing and resolved alerts in the message, sorted.
     pub alerts: Vec<AlertHash>,
     /// Whether only the notification log is written, and nothing is sent.
     pub log_only: bool,
-    /// Whether all alerts that cause the message were posted only to other nodes.
+    /// Whether this node knows all alerts that cause the message only from gossip: Prometheus posted them to other
+    /// nodes.
     pub posted_elsewhere: bool,
-    /// Whether the message lacks something that the last flush found due, because that has been muted since.
+    /// Whether alerts were left out of the message because they were muted after the flush that wanted to send them.
     pub has_suspended: bool,
     pub requested_at: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
 }
 
-/// How a request changes the notification metrics. They count the attempts of one
-/// [`Episode`](crate::pipeline::notify::retry::Episode) as one notification.
+/// How a request changes the notification metrics. Like Alertmanager's, they count a request and its retries as one
+/// notification, which is called an [`Episode`](crate::pipeline::notify::retry::Episode).
 #[derive(Clone, Copy)]
 pub(crate) struct EpisodeChange {
-    /// Whether the request is the first of an episode, and so counts as a new notification.
+    /// Whether the metrics count this request as a new notification, and not as a retry.
     pub begins: bool,
-    /// The reason under which the previous episode has to be counted as failed, because its deadline has passed; `None`
-    /// if there is nothing to count.
+    /// Set if the earlier retries have run out of time, so that the metrics now have to count them as one failed
+    /// notification. The value is the `reason` label for that.
     pub previous_failed: Option<FailureReason>,
 }
 
@@ -95,7 +102,8 @@ pub(crate) enum Response {
     Abandoned,
 }
 
-/// How an attempt ended.
+/// How an attempt to send a notification ended: it was delivered, was not needed, has to wait, failed, or was
+/// cancelled.
 pub(crate) enum Outcome {
     Notified {
         /// The log entry after this notification was recorded.
@@ -116,15 +124,16 @@ pub(crate) enum Outcome {
 pub(crate) struct NotDue {
     /// The log entry that the alerts were compared with.
     pub entry: Option<Arc<LogEntry>>,
-    /// The resolutions that would be sent if all peers were reachable; `None` if there are none.
+    /// The resolved alerts that would be sent now if all peers were reachable; `None` if there are none.
     pub held_ends: Option<HeldEnds>,
 }
 
-/// Describes expired alerts whose resolution is delayed (*held*), because unreachable `peers` may still get posts of
-/// them.
+/// Describes expired alerts that are not notified as resolved yet, because Prometheus may still be posting them to the
+/// unreachable `peers`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldEnds {
-    /// The latest time at which the first of these alerts is notified as resolved.
+    /// When the delay runs out for the first of the expired alerts. It is then notified as resolved, even if the peers
+    /// are still unreachable.
     pub until: Time,
     pub peers: Vec<Arc<str>>,
 }
@@ -133,8 +142,8 @@ pub(crate) struct Failure {
     pub error: NotifyError,
     /// Why this node cancelled the request; `None` if the request failed in another way.
     pub cut_off: Option<CutOff>,
-    /// Whether the receiver has permanently rejected the content of a message with a new firing alert, and the next
-    /// attempt sends a shorter message.
+    /// Whether the next attempt sends a shorter message. That happens if a message with a new firing alert was rejected
+    /// permanently, perhaps for its size.
     pub is_shortened: bool,
     /// Whether the mail server has refused the login, and this node tries again before the next flush.
     pub repeats_login: bool,
@@ -155,11 +164,13 @@ impl Failure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CutOff {
     AtLimit,
-    /// The request lacks alerts that have arrived since it began, or a reload has changed its integration.
+    /// The request was cancelled because it is outdated: it lacks alerts that have arrived since it began, or a reload
+    /// has changed its integration.
     Outdated,
 }
 
-/// The state of a delivery at the end of an attempt, for the logs and metrics.
+/// What the logs and metrics need to know when an attempt has ended: how many attempts came before it, and what happens
+/// next.
 #[derive(Default)]
 pub(crate) struct FollowUp {
     /// The number of attempts that failed before this one. A reload resets the count, even during an attempt.
@@ -172,7 +183,7 @@ pub(crate) struct FollowUp {
     pub episode_failed: Option<FailureReason>,
 }
 
-/// A finished attempt with its outcome, as it is passed to `Reporter`.
+/// A finished attempt to send a notification, with its outcome, as it is passed to `Reporter` to be logged and counted.
 pub(crate) struct Record<'a> {
     pub attempt: &'a Attempt,
     pub outcome: Outcome,

@@ -1,5 +1,5 @@
-//! Groups the requests of one delivery into *episodes*, each of which Alertmanager's metrics count as one notification.
-//! No decision depends on them.
+//! Groups a notification's requests into *episodes* for the metrics. An episode is a first request and its retries up
+//! to a deadline, which Alertmanager's metrics count as one notification. No decision depends on episodes.
 
 use std::time::Duration;
 
@@ -23,7 +23,9 @@ impl Episodes {
         EpisodeChange { begins, previous_failed }
     }
 
-    /// Records `outcome` in the current episode, and returns what the logs and metrics need to know of the attempt.
+    /// Records an attempt's `outcome` in the series of requests that the metrics count as one notification. Returns
+    /// what the logs and metrics need to know of the attempt. `earlier_failures` is the number of failed attempts
+    /// before it.
     pub fn end_attempt(&mut self, outcome: &Outcome, earlier_failures: u32) -> FollowUp {
         let mut episode_failed = None;
         if let Outcome::Failed(failure) = outcome {

@@ -23,15 +23,15 @@ use crate::{
     state::nflog::LogEntry,
 };
 
-/// The longest wait for a chat's rate limit that does not count as a failure. A chat service that has blocked this
-/// client gets no request that could fail.
+/// The longest wait for a chat service's rate limit that does not count as a failed delivery. A longer wait has to
+/// count, because no request is made, and so none fails, while the service blocks this client.
 const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A firing alert whose first delivery attempt has failed.
 pub(crate) struct FailedFirstAttempt {
     pub entry: Arc<Entry>,
-    /// When the notification of the alert became due. The nodes agree on this time, although they fail one after the
-    /// other.
+    /// When a flush found that the alert has to be sent. This time is the same on all nodes, whereas their attempts
+    /// fail one after the other.
     pub due_at: Time,
     pub failed_at: Time,
     pub error: Arc<str>,

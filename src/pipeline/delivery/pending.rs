@@ -1,5 +1,5 @@
-//! Keeps each group's `Pending` records, which say what is undelivered for each integration, consistent with the
-//! deliveries.
+//! Starts sending what a flush has found, and records the results in the group. For each integration with undelivered
+//! alerts the group has a `Pending` record, which this module updates at each flush and after each attempt.
 
 use std::sync::Arc;
 
@@ -37,11 +37,12 @@ use crate::{
     state::nflog::{LogEntry, LogKey, Nflog},
 };
 
-/// The maximum number of alerts for which a flush builds the messages of several integrations at once. A larger group's
-/// message is built by its attempt, once there is memory for it.
+/// The largest group, in alerts, for which a flush builds the messages of several integrations at once. For a larger
+/// group, each attempt to send builds its own message, once there is memory for it.
 const PREPARED_ALERTS_MAX: usize = 1000;
 
-/// Updates a group's [`Pending`] records at each flush and at the end of each attempt.
+/// Keeps track of what a group has not delivered to each integration yet (its [`Pending`] records), at each flush and
+/// at the end of each attempt to send.
 pub(crate) struct PendingTracker {
     clock: Clock,
     nflog: Arc<Nflog>,
@@ -63,8 +64,8 @@ impl PendingTracker {
         }
     }
 
-    /// Records the new firing alerts of a flush as undelivered, and starts a delivery or updates the existing one.
-    /// Returns the attempt if one can start at once.
+    /// Handles a flush that has something to send to one integration. Records the new firing alerts as undelivered, and
+    /// queues the notification or updates the one in progress. Returns an attempt to send if one can start at once.
     pub fn submit(
         &self,
         group: &Arc<Group>,
@@ -126,8 +127,8 @@ impl PendingTracker {
         self.clock.monotonic() + left + position.peer_timeout * position.others
     }
 
-    /// Handles a flush that found nothing due for the integration: clears its pending record, and wakes a waiting
-    /// delivery so that it can end.
+    /// Handles a flush that found nothing to send to the integration. Clears the group's record of undelivered alerts,
+    /// and wakes a notification that is still waiting, so that it can end.
     pub fn withdraw(&self, group: &Group, state: &mut GroupState, integration_entry: &IntegrationEntry) {
         let IntegrationEntry { key, integration, entry } = integration_entry;
         if self.clear_pending(group, state, integration, key, entry.as_deref()) {
@@ -135,8 +136,9 @@ impl PendingTracker {
         }
     }
 
-    /// Removes the integration's pending record because nothing is due, and reports the firings that were never
-    /// delivered. Returns whether there was a record.
+    /// Removes the group's record of undelivered alerts for one integration, because nothing is left to send, and
+    /// reports the firing alerts that were never delivered. The record stays while peers may still deliver one of them.
+    /// Returns whether there was a record.
     fn clear_pending(
         &self,
         group: &Group,
@@ -162,15 +164,16 @@ impl PendingTracker {
         true
     }
 
-    /// Returns the time by which each peer has tried a message that was rejected just now, and the last has its answer.
+    /// Returns the time by which all peers, one after the other, will have tried a message that the receiver has just
+    /// rejected, and will have their answers.
     fn end_of_turns(&self) -> Instant {
         let position = self.peer.position();
         let turns = if position.others == 0 { 0 } else { position.others + 1 };
         self.clock.monotonic() + position.peer_timeout * turns
     }
 
-    /// Records the outcome of `attempt` in its group and in its delivery. Holds the group's lock throughout, so that no
-    /// flush comes between the two.
+    /// Records the outcome of `attempt` in its group and in the queue of notifications, which schedules any retry.
+    /// Holds the group's lock throughout, so that no flush comes between the two updates.
     pub fn conclude(&self, attempt: &Attempt, outcome: &Outcome) -> FollowUp {
         let Target { group, integration, key, .. } = &attempt.target;
         let state = &mut *group.lock();
@@ -216,8 +219,9 @@ impl PendingTracker {
         follow_up
     }
 
-    /// Records in `pending` that this node's request has failed, or that it waits for a failing peer. Other outcomes
-    /// are ignored. Returns whether a firing was given up as a result.
+    /// Records a failed request in `pending`, the group's record of undelivered alerts. Waiting for a peer that is
+    /// retrying counts as a failure too, and other outcomes are ignored. Returns whether the retries of some firing
+    /// alert ended as a result.
     fn record_failure(&self, pending: &mut Pending, attempt: &Attempt, outcome: &Outcome) -> bool {
         match (outcome, &attempt.request) {
             (Outcome::Failed(failure), Some(request)) => {

@@ -1,9 +1,9 @@
-//! Supervises a request while it runs: enforces its timeout, and keeps this node's *claim* accurate, which tells the
-//! peers that this node is sending.
+//! Supervises a request to a receiver while it runs: enforces its timeout, and keeps the peers informed of whether this
+//! node is sending.
 //!
-//! A request that is still connecting has sent nothing, so it need not block the peers. This node then *lends* them its
-//! turn, and asks them again before it writes the message. Of several nodes that connect slowly, the first with a
-//! connection sends.
+//! A request that is still connecting has sent nothing, so it need not block the peers. This node then lets them try
+//! (it *lends* them its turn), and asks for their permission again before it writes the message. Of several nodes that
+//! connect slowly, the first with a connection sends.
 
 use std::{sync::Arc, time::Duration};
 
@@ -35,12 +35,12 @@ pub(crate) struct Permit {
     pub nflog: Arc<Nflog>,
     /// The total timeout of the request.
     pub limit: Duration,
-    /// The lease of this node's claim: how long the peers wait for the request.
+    /// How long the peers are asked to wait for this request before they send the notification themselves.
     pub claim_lease: Duration,
 }
 
-/// The state of a request that is still connecting, and has let the peers try meanwhile. The request cannot write its
-/// message until this is dropped.
+/// Exists while a request is slow to connect and this node lets its peers try to send meanwhile. The request cannot
+/// write its message until this value is dropped.
 struct Loan {
     _hold: Hold,
     /// The time from which the request may write its message without the peers' consent.
@@ -49,14 +49,15 @@ struct Loan {
 
 impl Permit {
     /// Returns the handle that tracks whether the request is still connecting. Connecting gets more time if peers can
-    /// try meanwhile. That excludes a rate-limited chat: its request may carry other groups' messages too, whose turns
-    /// are not lent with this one.
+    /// try to send meanwhile. A rate-limited chat is excluded: its request may also carry other groups' messages, which
+    /// the peers would not take over.
     pub fn connecting(&self, target: &Target) -> Connecting {
         Connecting::new(self.has_peers() && !target.integration.notifier.is_paced())
     }
 
-    /// Runs beside the request, lending this node's turn while the request connects and taking it back afterwards.
-    /// Returns the failure when the request has to be cancelled: at its timeout, or because a peer has delivered.
+    /// Runs beside a request to a receiver, and returns only when that request has to be cancelled: at its timeout, or
+    /// because a peer has delivered the notification. While the request is slow to connect, it lets the peers try, and
+    /// afterwards asks for their permission again.
     pub async fn supervise(
         mut self,
         target: &Target,
@@ -95,8 +96,9 @@ impl Permit {
         }
     }
 
-    /// Lets the next node try one peer timeout after `began`, and keeps the request from writing. Returns `None` if the
-    /// request is no longer connecting, or there is no cluster.
+    /// Lets the peers try to send while this node's request is still connecting, starting one peer timeout after the
+    /// request `began`. The returned value keeps the request from writing its message. `None` if the request is no
+    /// longer connecting, or there is no cluster.
     fn lend(&self, target: &Target, content: &Content, connecting: &Connecting, began: Instant) -> Option<Loan> {
         if self.peer.is_alone() {
             return None;
@@ -116,8 +118,9 @@ impl Permit {
         Some(Loan { _hold: hold, send_deadline: self.clock.monotonic() + SEND_DEADLINE_SLACK })
     }
 
-    /// Asks the peers again, once the request has connected. Returns whether this node has the claim and may write its
-    /// message. After `send_deadline` it needs no consent, unless a peer is sending or has delivered.
+    /// Asks the peers for permission to send again, after they were allowed to try while the request was connecting.
+    /// Returns whether this node may now write its message. After `send_deadline` it needs no permission, unless a peer
+    /// is sending or has delivered.
     async fn take_back(&self, target: &Target, content: &Content, send_deadline: Instant) -> bool {
         self.peer.ask(question(target, content, self.claim_lease, self.clock.now())).await;
 
@@ -144,7 +147,8 @@ impl Permit {
     }
 }
 
-/// Builds the request to the peers for permission to send `content`. `limit` is the lease of the claim.
+/// Builds the request to the peers for permission to send `content`. `limit` is how long they should then wait for this
+/// node to deliver it.
 pub(super) fn question(target: &Target, content: &Content, limit: Duration, now: Time) -> Question {
     Question {
         key: target.key.clone(),

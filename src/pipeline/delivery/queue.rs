@@ -51,14 +51,16 @@ use crate::{
     state::nflog::{LogKey, Nflog},
 };
 
-/// The number of failures after which a group without firing alerts stops retrying on its own schedule, and takes turns
-/// with other such groups: see [`AttemptLimiter::share_probe`].
+/// The number of failed attempts after which a group without firing alerts no longer retries on its own schedule. The
+/// integration's groups of this kind then retry one at a time: see [`AttemptLimiter::share_probe`].
 const FAILURES_UNTIL_SHARED: u32 = 3;
 
-/// The maximum number of peers that count for the rate of retries. A larger cluster retries like one of three nodes.
+/// The maximum number of peers that count when the retry backoff is scaled to the size of the cluster. A larger cluster
+/// retries as often as one of three nodes.
 const PEERS_COUNTED_MAX: u32 = 2;
 
-/// All deliveries in progress on this node.
+/// The queue of all notifications that this node still has to send. It schedules their attempts and retries, within the
+/// limits on concurrent attempts.
 pub(crate) struct Deliveries {
     clock: Clock,
     random: Random,
@@ -69,7 +71,7 @@ pub(crate) struct Deliveries {
     started: Instant,
     jobs: Mutex<Jobs>,
     pub failed_first_attempts: FailedFirstAttempts,
-    /// Signalled when the last running attempt releases its slot.
+    /// Signalled when the last running attempt to send has ended.
     idle: Notify,
 }
 
@@ -80,7 +82,7 @@ struct Jobs {
     stopped: bool,
 }
 
-/// A delivery, with the group and the integration that its attempts are for.
+/// One notification in the queue: its retry state, and the group and the integration that it is for.
 struct Job {
     delivery: Delivery,
     episodes: Episodes,
@@ -143,12 +145,12 @@ impl Deliveries {
         }
     }
 
-    /// Starts a delivery for a notification that a flush has found due, or updates the one in progress. Returns the
-    /// first attempt of a new delivery, if a slot is free.
+    /// Queues a notification that a flush wants to send, or updates the one in progress for the same `target`. Returns
+    /// the first attempt of a new notification, if the limits on concurrent attempts let it start at once.
     ///
-    /// A delivery in progress is retried by `last_attempt_at`, when the retries of an earlier flush's firings end.
-    /// Without that time, `has_new_firing` cuts its backoff short. `is_over` says that no unmuted alert of the group
-    /// fires.
+    /// For a notification in progress, `last_attempt_at` is the latest time for its next retry, because the retries of
+    /// some alerts run out then. If it is `None`, `has_new_firing` cuts the backoff short. `is_over` says that no
+    /// unmuted alert of the group fires.
     pub fn submit(
         &self,
         target: Target,
@@ -190,7 +192,8 @@ impl Deliveries {
         Some(Attempt { flush_span: flush_span.clone(), ..job.begin_attempt(target, now) })
     }
 
-    /// Passes `event` to the delivery for `key`, and performs the resulting action.
+    /// Passes `event` to the state machine of the notification for `key`, and does what it asks for: sets a timer, or
+    /// cancels the request.
     fn handle(&self, jobs: &mut Jobs, key: &LogKey, event: Event<'_>) {
         let Some(job) = jobs.by_key.get_mut(key) else { return };
         match job.delivery.on(event, self.clock.monotonic()) {
@@ -200,8 +203,8 @@ impl Deliveries {
         }
     }
 
-    /// Handles the [`Timer::Resume`] that was set for `at`. Returns the delivery's next attempt, unless the timer is
-    /// stale, the delivery has ended, or no slot is free.
+    /// Handles the [`Timer::Resume`] that was set for `at`, which ends a wait of the notification for `key`. Returns
+    /// its next attempt. `None` if the timer is stale, the notification is finished, or too many attempts are running.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
         let is_current = |job: &&Job| job.delivery.stage() == Stage::Asleep(at);
         let group = self.jobs.lock().by_key.get(key).filter(is_current)?.group.clone();
@@ -223,8 +226,8 @@ impl Deliveries {
         Some(job.begin_attempt(target, self.clock.monotonic()))
     }
 
-    /// Handles the timer for a delivery's send deadline. If the delivery is still queued, returns an attempt that
-    /// starts ahead of its turn.
+    /// Handles the timer for the latest time at which the notification for `key` should be sent. If it is still queued
+    /// behind the limits on concurrent attempts, returns an attempt that skips the queue.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.send_deadline().at() <= now;
@@ -245,7 +248,8 @@ impl Deliveries {
         Some(Attempt { is_forced: true, ..job.begin_attempt(target, now) })
     }
 
-    /// Returns an attempt for the next queued delivery that the limits allow to start; `None` if there is none.
+    /// Returns an attempt for the next queued notification that the limits on concurrent attempts allow to start;
+    /// `None` if there is none.
     pub fn next_queued(&self) -> Option<Attempt> {
         loop {
             let mut jobs = self.jobs.lock();
@@ -272,8 +276,8 @@ impl Deliveries {
         }
     }
 
-    /// Records that the request for `target` begins. Returns the signal that cancels the request, and the request's
-    /// effect on the metrics. `None` if the delivery has ended.
+    /// Records that the request to the integration of `target` begins. Returns the signal that cancels the request, and
+    /// how the metrics have to count the request. `None` if the notification is no longer in the queue.
     pub fn begin_request(&self, target: &Target) -> Option<(Arc<Notify>, EpisodeChange)> {
         let mut jobs = self.jobs.lock();
         let job = jobs.by_key.get_mut(&target.key)?;
@@ -284,8 +288,9 @@ impl Deliveries {
         Some((job.cancel.clone(), episode))
     }
 
-    /// Records the outcome of `attempt`: ends the delivery or schedules its next attempt, and tells the peers.
-    /// `goes_on` says that there is more to send than the attempt had, so that a new delivery follows at once.
+    /// Records the outcome of `attempt`: removes its notification from the queue or schedules the next attempt, and
+    /// tells the peers. `goes_on` says that the group has more to send than the attempt covered, so that a new
+    /// notification follows at once.
     pub fn finish(&self, attempt: &Attempt, outcome: &Outcome, goes_on: bool) -> FollowUp {
         let Target { key, integration, .. } = &attempt.target;
         let now = self.clock.monotonic();
@@ -335,7 +340,8 @@ impl Deliveries {
         follow_up
     }
 
-    /// Makes the delivery for `key` run the wait stage again, if it sleeps or is about to. Its backoff still applies.
+    /// Ends the current wait of the notification for `key`, so that it checks again whether it may be sent. If it is
+    /// checking right now, it checks once more instead of waiting. Its retry backoff still applies.
     pub fn wake(&self, key: &LogKey) {
         self.handle(&mut self.jobs.lock(), key, Event::Woken);
     }
@@ -363,7 +369,8 @@ impl Deliveries {
         }
     }
 
-    /// Moves each delivery whose group a reload has removed to the new group with the same key and receiver.
+    /// Points each queued notification whose group a reload has removed to the new group with the same group key and
+    /// receiver.
     pub fn move_to_successors(&self, groups: &Groups) {
         let mut stale: Vec<(LogKey, Arc<Group>)> =
             self.jobs.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
@@ -390,8 +397,8 @@ impl Deliveries {
         Some(job.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
-    /// Returns the deliveries that are failing on this node, those that are queued at the same integrations, and recent
-    /// permanent failures.
+    /// Returns the status of the notifications that are in trouble on this node: those that are failing, those that are
+    /// queued for the same integrations, and those that recently failed permanently.
     pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)
@@ -413,7 +420,8 @@ impl Deliveries {
         waiting.chain(jobs.refusals.statuses(now, instant)).collect()
     }
 
-    /// Frees the capacity that an alert storm has left behind.
+    /// Frees the unused capacity of the queue's tables, which grow during an alert storm, and drops outdated records of
+    /// permanent failures.
     pub fn shrink(&self) {
         let Jobs { limiter, by_key, refusals, .. } = &mut *self.jobs.lock();
         limiter.shrink();
@@ -428,7 +436,7 @@ impl Deliveries {
         self.jobs.lock().stopped = true;
     }
 
-    /// Returns when no attempt is running.
+    /// Waits until no attempt to send a notification is running.
     pub async fn until_idle(&self) {
         loop {
             let idle = self.idle.notified();
@@ -439,14 +447,15 @@ impl Deliveries {
         }
     }
 
-    /// Returns the send deadline of a notification that becomes due at `due`.
+    /// Returns the deadline at which this node stops waiting for its peers and sends, for a notification that is ready
+    /// at `due`. It follows from when an Alertmanager in this node's position would send.
     fn send_deadline_from(&self, due: Instant, integration: &IntegrationInfo) -> SendDeadline {
         let settled = if self.peer.is_alone() { due } else { due.max(self.started + ALERTMANAGER_SETTLES) };
         SendDeadline::new(settled + self.peer.position().wait, integration.timeout)
     }
 
-    /// Takes a slot for an attempt and returns `true`. If none is free, queues the delivery, sets its timers, and
-    /// returns `false`.
+    /// Returns `true` and counts an attempt for `target` as running, if the limits on concurrent attempts allow it.
+    /// Otherwise queues the notification, sets the timers that limit its time in the queue, and returns `false`.
     fn take_slot(&self, jobs: &mut Jobs, target: &Target, send_deadline: SendDeadline) -> bool {
         if jobs.stopped {
             return false;
@@ -471,8 +480,8 @@ impl Deliveries {
         self.metrics.notifications_in_flight.set(i64::try_from(jobs.limiter.running()).unwrap_or(i64::MAX));
     }
 
-    /// Records `failure`, and schedules the retry if there is one. Returns what the peers need to know; `None` if the
-    /// delivery has ended.
+    /// Records the `failure` of `attempt`, and schedules a retry unless the failure is permanent. Returns what to
+    /// announce to the peers; `None` if the notification is no longer in the queue.
     fn fail(&self, jobs: &mut Jobs, attempt: &Attempt, failure: &Failure) -> Option<Failing> {
         let Attempt { target, request, .. } = attempt;
         let posted_elsewhere = request.as_ref().is_some_and(|request| request.posted_elsewhere);

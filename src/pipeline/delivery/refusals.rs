@@ -1,5 +1,6 @@
-//! Remembers recent permanent failures (*refusals*), such as a revoked token, for the web pages. A permanent failure
-//! ends its delivery, so nothing else remembers it. No decision depends on these records.
+//! Remembers recent permanent failures of notifications (*refusals*), such as for a revoked token, so that the web
+//! pages can show them. Such a notification leaves the queue, so nothing else remembers it. No decision depends on
+//! these records.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -21,12 +22,13 @@ pub(crate) struct Refusals(HashMap<LogKey, Refusal>);
 
 struct Refusal {
     since: Instant,
-    /// When the record expires. If the notification is still due, the next flush tries again before then.
+    /// When this permanent failure is forgotten. If the notification is still needed, the next flush tries again before
+    /// then.
     until: Instant,
     count: u32,
     error: String,
-    /// When the group was last notified successfully, as of this failure. A different time in the log shows that some
-    /// node or Alertmanager has succeeded since.
+    /// The time of the group's last successful notification, as the notification log had it at this failure. Once the
+    /// log has another time, some node or Alertmanager has succeeded since.
     notified_at: Option<Time>,
 }
 
@@ -52,7 +54,8 @@ impl Refusals {
         true
     }
 
-    /// Forgets the failures of notifications that have been delivered since, or are no longer tried.
+    /// Forgets the failures that have expired, and those of notifications that have been delivered since. `notified_at`
+    /// looks up the time of the last success in the notification log.
     pub fn prune(&mut self, now: Instant, notified_at: impl Fn(&LogKey) -> Option<Time>) {
         self.0.retain(|key, refusal| refusal.until > now && refusal.notified_at == notified_at(key));
     }

@@ -27,15 +27,17 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
-/// The size of a group's alerts, in bytes, from which its message has to reserve memory.
+/// The total size of a group's alerts, in bytes, from which memory has to be reserved before the group's message is
+/// sent.
 const LARGE_BYTES: usize = 1 << 20;
 
-/// The number of semaphore permits that stand for the whole memory budget, whatever its current size is.
+/// The number of semaphore permits that together stand for the memory limit for alerts, whatever that limit currently
+/// is. A large message takes permits in proportion to its size.
 const MEMORY_PARTS: u32 = 1024;
 
-/// The number of attempts that a cluster makes in one flush if a mail server refuses the login. Each node makes one,
-/// and the first node makes the rest. Nodes do not tell each other the error, so each node of a larger cluster tries
-/// once.
+/// How many logins the whole cluster tries for one flush if a mail server refuses the login. Each node tries once, and
+/// the first node makes the remaining tries. A cluster with more nodes than this still tries once on each, because
+/// nodes do not tell each other the error.
 const LOGINS_PER_FLUSH: u32 = 3;
 
 /// The memory that is reserved for one large message. Dropping it returns freed memory to the operating system, before
@@ -54,7 +56,7 @@ impl Drop for MemoryPermit<'_> {
 pub(crate) struct SendStage {
     clock: Clock,
     alerts: Arc<Alerts>,
-    /// Limits the large messages in flight, so that their alerts together fit into the memory budget.
+    /// Limits the large messages in flight, so that their alerts together fit into the memory limit for alerts.
     memory: Semaphore,
     nflog: Arc<Nflog>,
     peer: Peer,
@@ -75,7 +77,7 @@ impl SendStage {
         }
     }
 
-    /// Ends all running attempts with [`Outcome::Abandoned`].
+    /// Cancels all running attempts to send, for the shutdown. They end with [`Outcome::Abandoned`].
     pub fn abandon_all(&self) {
         let _ = self.abandon.send(true);
     }
@@ -84,8 +86,9 @@ impl SendStage {
         let _ = self.abandon.subscribe().wait_for(|abandon| *abandon).await;
     }
 
-    /// Reserves memory for the message of `attempt`. Returns `None` if the message is small or memory is plentiful. It
-    /// has to wait only if a group that fills much of the budget goes to several integrations.
+    /// Reserves memory for the message of `attempt`, and waits until enough is free. Returns `None` if the message is
+    /// small or memory is plentiful. A wait occurs only if a group whose alerts fill much of the memory limit is sent
+    /// to several integrations.
     pub async fn reserve_memory(&self, attempt: &mut Attempt) -> Option<MemoryPermit<'_>> {
         if self.alerts.memory_used() < self.alerts.memory_max() / 8 {
             return None;
@@ -104,8 +107,9 @@ impl SendStage {
         memory.map(|parts| MemoryPermit { _parts: parts })
     }
 
-    /// Whether a mail has to go to the accepted recipients now, without the deferred ones. It has to if it has waited
-    /// long enough for them, or if this may be the last attempt for a firing that has ended.
+    /// Whether a mail must now go to the recipients that the server accepts, without waiting for those that it defers.
+    /// That is so once the wait for them has run out, or if this may be the last chance to report the firing of an
+    /// alert that has since resolved.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
@@ -118,8 +122,8 @@ impl SendStage {
         may_be_last || attempt.deferred_until.is_some_and(|until| now >= until)
     }
 
-    /// Records that the request begins. Returns its summary and the signal that cancels it; `None` if the delivery has
-    /// ended meanwhile.
+    /// Records that the request to the integration begins. Returns a summary of the request and the signal that cancels
+    /// it; `None` if the notification has left the queue meanwhile.
     pub fn begin(&self, target: &Target, content: &Content) -> Option<(Request, Arc<Notify>)> {
         let (cancel, episode) = self.deliveries.begin_request(target)?;
         let request = Request::new(content, self.clock.now(), self.clock.monotonic(), episode);

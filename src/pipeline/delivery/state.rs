@@ -1,4 +1,5 @@
-//! The state machine of one delivery: an [`Event`] goes in, and an [`Action`] comes out. Pure.
+//! The state machine that takes one notification through its waits, requests and retries (its *delivery*). An [`Event`]
+//! goes in, and an [`Action`] for the caller comes out. Pure.
 
 use std::time::Duration;
 
@@ -17,23 +18,26 @@ use crate::{
     },
 };
 
-/// The state of one notification across its attempts, from the flush that finds it due until it is sent or dropped.
+/// The state of one notification across all attempts to send it, from the flush that starts it until it is sent or
+/// dropped.
 pub(crate) struct Delivery {
     stage: Stage,
-    /// When the notification became due.
+    /// When a flush first found that the notification has to be sent.
     since: Instant,
     failures: Failures,
     send_deadline: SendDeadline,
-    /// The longest wait for the cluster's Alertmanagers that has applied so far.
+    /// The extra wait that lets Alertmanagers with earlier positions in the cluster send first. It is kept across
+    /// attempts, so that it does not shrink while any of them is still a member.
     delay: Duration,
-    /// The time by which a flush wants the next request, regardless of any node's backoff; `None` if no flush does.
+    /// The latest time for the next request, regardless of any node's backoff. A later flush sets it, for example when
+    /// it finds a new firing alert. `None` if the backoff applies as usual.
     retry_by: Option<Instant>,
-    /// The earliest time to which `retry_by` can bring the next request forward. The receiver has sent `Retry-After`,
-    /// or may still be handling the last request.
+    /// The earliest time for the next request, even if a flush cuts the backoff short. It is set if the receiver has
+    /// sent `Retry-After`, or may still be handling the last request.
     earliest_retry: Option<Instant>,
     /// Whether the last request got no answer.
     is_unanswered: bool,
-    /// Whether a silence or an inhibition has suspended the delivery since its last failure.
+    /// Whether a silence or an inhibition has paused the notification's retries since its last failure.
     was_muted: bool,
     /// When a mail server first deferred a recipient; `None` if none has.
     deferred_since: Option<Instant>,
@@ -43,21 +47,22 @@ pub(crate) struct Delivery {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// The delivery waits for a slot of the `AttemptLimiter`.
+    /// The notification is queued until the limits on concurrent attempts let it start.
     Queued,
-    /// An attempt is in the wait stage. `is_woken` says that a reason to wait may have changed meanwhile, so the
-    /// attempt's result may be stale.
+    /// An attempt is finding out whether this node may send now. `is_woken` is set if something has changed meanwhile,
+    /// such as a peer's state. A decision to wait may then be stale, and is checked again at once.
     Asking { is_woken: bool },
     /// A request is in flight. `lacks_new_firing` says that a flush has found a new firing alert since it began.
     Sending { began: Instant, lacks_new_firing: bool },
-    /// The delivery waits for the timer that is set for this instant. Its other timers are stale.
+    /// The notification waits for a timer that is set for this instant. Timers that were set for other instants are
+    /// ignored.
     Asleep(Instant),
 }
 
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
-    /// Another flush has found the notification due. `retry_by` is the latest time at which that flush wants the next
-    /// request.
+    /// The group was flushed again while this notification is still unsent. `retry_by`, if set, is the latest time for
+    /// the next request, which may cut the backoff short.
     Flushed {
         has_new_firing: bool,
         retry_by: Option<Instant>,
@@ -72,18 +77,19 @@ pub(crate) enum Event<'a> {
     Reloaded {
         has_changed: bool,
     },
-    /// The delivery's timer has expired, and it needs a slot for its next attempt.
+    /// The timer that ends the notification's wait has fired, so it is queued for its next attempt.
     Resumed,
     AttemptBegins,
     RequestBegins,
-    /// The attempt has ended. The delivery keeps its send deadline and its wait for Alertmanagers for the next attempt.
+    /// An attempt has ended. It hands back two values for the next attempt: the deadline at which this node stops
+    /// waiting for peers, and `delay`, the extra wait for Alertmanagers in the cluster.
     AttemptEnded {
         send_deadline: SendDeadline,
         delay: Duration,
     },
-    /// The attempt may not send before this instant.
+    /// The attempt found that the notification may not be sent before this instant, so it sleeps until then.
     Waits(Instant),
-    /// Everything that the delivery has to send is muted.
+    /// All alerts that the notification has to send are muted for now.
     Muted,
     /// The request has failed, which starts a backoff: see [`Failures::add`].
     Failed {
@@ -92,7 +98,7 @@ pub(crate) enum Event<'a> {
         back_off: BackOff,
         random: f64,
     },
-    /// The failed request is scheduled for a retry at `retry_at`, with a new send deadline.
+    /// The failed request is to be retried at `retry_at`. `send_deadline` is when that retry stops waiting for peers.
     Retries {
         failure: &'a Failure,
         retry_at: Instant,
@@ -164,8 +170,9 @@ impl Delivery {
         self.is_unanswered
     }
 
-    /// Whether the delivery counts as failing. A reload resets the count of failures, but not this. After a mute has
-    /// suspended the delivery, only a new failure counts.
+    /// Whether the notification is shown as failing, because an attempt has failed. A reload does not change that,
+    /// although it resets the count of failures. Once a mute has paused the retries, it is `false` until the next
+    /// failure.
     pub fn has_failed(&self) -> bool {
         self.failures.last_text().is_some() && !self.was_muted
     }
@@ -210,7 +217,8 @@ impl Delivery {
         self.react(event, now)
     }
 
-    /// Applies the part of the effect of `event` that depends on the current stage.
+    /// Returns the action that `event` calls for in the current [`Stage`], such as cancelling the request or setting a
+    /// timer, and updates the stage.
     fn react(&mut self, event: Event<'_>, now: Instant) -> Action {
         match (event, self.stage) {
             (Event::Flushed { has_new_firing, group_interval, .. }, Stage::Sending { began, lacks_new_firing }) => {
@@ -247,7 +255,7 @@ impl Delivery {
         }
     }
 
-    /// Schedules the retry after `failure`: sleeps until `retry_at`, or until `retry_by` if that is earlier.
+    /// Schedules the retry after `failure` for `retry_at`, or earlier if a flush has asked for an earlier request.
     fn retry(&mut self, failure: &Failure, retry_at: Instant, send_deadline: SendDeadline, now: Instant) -> Action {
         if failure.cut_off == Some(CutOff::AtLimit) {
             self.failures.double_limit();
@@ -277,7 +285,8 @@ impl Delivery {
         self.retry_by.map(|at| at.max(self.earliest_retry.unwrap_or(at)))
     }
 
-    /// Ends the backoff at `at` at the latest. A node that has not failed has no backoff, so its send deadline stays.
+    /// Brings the next retry, and the deadline for waiting on peers, forward to `at` if they are later. Does nothing if
+    /// this node has not failed, since it then has no backoff.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);

@@ -1,8 +1,9 @@
-//! The wait stage ("Order" in docs/developing/notifying.md). An attempt waits for gossip to settle and for this node's
-//! turn, and then asks the peers. If none objects, this node has the *claim*: the peers leave the notification to it.
+//! The wait stage, which decides whether this node sends a notification ("Order" in docs/developing/notifying.md). An
+//! attempt waits for gossip to settle and for this node's position, and then asks the peers. If none objects, this node
+//! has the *claim*: the peers leave the notification to it.
 //!
-//! The send deadline ends these waits a few seconds after an Alertmanager would have sent. A node without a cluster
-//! skips them.
+//! A deadline ends these waits a few seconds after an Alertmanager would have sent. A node without a cluster skips
+//! them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -51,10 +52,11 @@ pub(crate) struct WaitStage {
     composer: Composer,
 }
 
-/// The result of the wait stage.
+/// The wait stage's decision about a notification: send it now, wait, or drop it because nothing is left to send.
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 pub(crate) enum Verdict {
-    /// This node sends, and holds the claim until `Deliveries::finish`. The content includes what the peers knew.
+    /// This node sends the notification, and the peers keep from sending it until `Deliveries::finish`. The content
+    /// includes any newer state that came with the peers' answers.
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),
@@ -108,7 +110,8 @@ impl WaitStage {
         self.peer.peer_attempts(key, log_count)
     }
 
-    /// Postpones the attempt's send deadline if a peer has a request in flight, or if this process was paused.
+    /// Postpones the deadline at which the attempt stops waiting for peers, if a peer has a request in flight or this
+    /// process was paused.
     fn postpone_send_deadline(&self, attempt: &mut Attempt) {
         if let Some(until) = self.peer_attempts(&attempt.target.key).in_flight_until {
             attempt.send_deadline.in_flight(until);
@@ -118,8 +121,9 @@ impl WaitStage {
         }
     }
 
-    /// Claims the notification without the peers' consent, with the content that this node knows. No peer has confirmed
-    /// that expired alerts have really ended, so their resolutions may be left out for now.
+    /// Decides to send without the peers' permission, because the deadline for waiting has passed. The message has only
+    /// what this node knows. No peer has confirmed that expired alerts have really ended, so their resolutions may be
+    /// left out for now.
     async fn force(&self, attempt: &mut Attempt) -> Verdict {
         let Some(content) = self.content_now(attempt, Answered::Few) else {
             return without_content(attempt, self.clock.monotonic());
@@ -138,8 +142,8 @@ impl WaitStage {
         self.go(attempt, content)
     }
 
-    /// Waits for gossip to settle, asks the peers, merges what they know, and claims the notification if it is still
-    /// due.
+    /// Tries to get the peers' permission to send: waits for gossip to settle, asks them, and merges the state in their
+    /// answers. Returns whether to send now, to wait, or to drop a notification that is no longer needed.
     async fn agree(&self, attempt: &mut Attempt) -> Verdict {
         let mut prepared = attempt.prepared.take();
         if let Some(settling) = self.peer.settling() {
@@ -209,8 +213,9 @@ impl WaitStage {
         trace::child("notify.WaitStage.Exec").enter(self.peer.ask(question)).await
     }
 
-    /// Reserves room in the next message of a rate-limited chat integration. If there is none, postpones the send
-    /// deadline and returns the wait. Other integrations are always admitted.
+    /// Reserves room for `content` in the next message of a rate-limited chat integration. If there is no room, returns
+    /// how long to wait, and postpones the attempt's deadline for sending to match. For other integrations it always
+    /// succeeds.
     async fn admit(&self, attempt: &mut Attempt, content: &Content) -> Result<(), Wait> {
         let Target { integration, key, .. } = &attempt.target;
         if !integration.notifier.is_paced() || content.log_only {
@@ -228,8 +233,9 @@ impl WaitStage {
         Err(Wait { until, reason: WaitReason::BackOff })
     }
 
-    /// Gathers the inputs of [`decide::decide`]. The wait for the peers depends on when the nodes' turns begin, so this
-    /// also updates the attempt's send deadline and its wait for Alertmanagers.
+    /// Gathers what [`decide::decide`] needs to tell whether this node may send now. `asked` says whether the peers
+    /// have been asked for permission already. As a side effect, it updates the attempt's `send_deadline` and its extra
+    /// wait for Alertmanagers in the cluster.
     fn decision_input(&self, attempt: &mut Attempt, content: &Content, asked: bool) -> DecisionInput {
         let Content { reason, log_only, posted_elsewhere, .. } = *content;
         let predates_node = decide::predates(&content.notification, self.started_at);
@@ -314,8 +320,9 @@ impl WaitStage {
         Verdict::Go(content, permit)
     }
 
-    /// Returns the timeout of the attempt's request. It doubles after each timeout, in case the receiver is merely
-    /// slow. A receiver that is known to be faster gets no more time than Alertmanager would give it.
+    /// Returns the timeout of the attempt's request. It doubles each time that an attempt reaches it, in case the
+    /// receiver is merely slow. A receiver that is known to be faster gets no more time than Alertmanager would give
+    /// it.
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.peer_attempts(key).limit.unwrap_or_default());
@@ -328,12 +335,12 @@ impl WaitStage {
         limit.max(integration.timeout + TIMEOUT_MARGIN)
     }
 
-    /// Returns the lease of this node's claim: how long the peers wait for the request, not counting the
-    /// [`CLAIM_OVERDUE`] that they add.
+    /// Returns how long the peers should wait for this node's request before they send the notification themselves.
+    /// They add [`CLAIM_OVERDUE`] to it.
     ///
-    /// The lease is normally the request's timeout. For a new firing alert it is shorter: the peers take over after the
-    /// time that the receiver's recent latencies suggest, but not before the peer timeout. No other message is worth
-    /// the risk of a duplicate.
+    /// It is normally the request's timeout. For a new firing alert it is shorter: the peers take over after the time
+    /// that the receiver's recent latencies suggest, but not before the peer timeout. No other message is worth the
+    /// risk of a duplicate.
     fn claim_lease(&self, attempt: &Attempt, content: &Content) -> Duration {
         let integration = &attempt.target.integration;
         let limit = self.limit(attempt);
@@ -353,8 +360,9 @@ impl WaitStage {
         }
     }
 
-    /// Builds the content from the group's current state. Returns `None` if the group was removed, or if a reload has
-    /// recreated it and it has not been flushed yet.
+    /// Builds the attempt's message from the group's current state. `answered` says how many peers have answered this
+    /// node, which decides whether expired alerts count as resolved. Returns `None` if the group was removed, or if a
+    /// reload has recreated it and it has not been flushed yet.
     fn content_now(&self, attempt: &mut Attempt, answered: Answered) -> Option<Content> {
         let target = &attempt.target;
         let post_gaps = PostGaps { answered, ..self.alerts.post_gaps() };
@@ -378,9 +386,9 @@ fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
     wait_for_first_flush(attempt, now).map_or(Verdict::NotDue(NotDue::default()), Verdict::Wait)
 }
 
-/// Returns a wait until the group's next flush, if the last request got no answer and the group has started over since.
-/// The wait keeps the delivery alive. A new delivery would forget the failure, and this node would again go first on a
-/// network path that may hang.
+/// Returns a wait until the group's next flush, if the last request got no answer and the group has since begun a new
+/// `group_wait`. Waiting keeps the notification's retry state. Without that state, this node would forget the failure,
+/// and again send first on a network path that may hang.
 fn wait_for_first_flush(attempt: &mut Attempt, now: Instant) -> Option<Wait> {
     let state = attempt.target.group.lock();
     if state.removed || state.schedule.flushed_at().is_some() || !attempt.follows_unanswered {

@@ -7,13 +7,14 @@ use crate::alert::{
     matcher::{Literals, Matcher},
 };
 
-/// An index of either the source or the target matchers of all rules. For each rule, one matcher with a fixed set of
-/// values is chosen, and the rule is indexed under each of the values. Rules without such a matcher are candidates for
-/// every alert.
+/// Narrows down which inhibition rules can match an alert, on either their source or their target side. Each rule is
+/// indexed under the label values that one of its matchers accepts. A rule with no matcher that accepts a fixed set of
+/// values has to be tried for every alert.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     by_name: Vec<(Box<str>, ByValue)>,
-    /// The indices of the rules that are candidates for every alert, ascending.
+    /// The positions, ascending, of the inhibition rules that cannot be indexed by a label value, and so have to be
+    /// tried for every alert.
     unindexed: Vec<usize>,
 }
 
@@ -88,7 +89,8 @@ fn count_rules<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize
     rule_counts
 }
 
-/// Returns the most candidates that a lookup could find if a rule were indexed under the values of `matcher`.
+/// Returns the cost of indexing an inhibition rule by `matcher`: the largest number of rules that share one of its
+/// values, according to `rule_counts`. A lookup of that value might have to try them all.
 fn cost(matcher: &Matcher, rule_counts: &HashMap<(&str, &str), usize>) -> usize {
     requirement(matcher)
         .into_iter()

@@ -30,7 +30,8 @@ use crate::{
     config::InhibitRule,
 };
 
-/// The inhibition rules and their source alerts.
+/// Finds out whether an alert is inhibited, and by which alert. It holds the inhibition rules, and the alerts that
+/// match their source side.
 #[derive(Debug)]
 pub struct Inhibitor {
     rules: Vec<Rule>,
@@ -42,7 +43,8 @@ pub struct Inhibitor {
     equals: Vec<Vec<String>>,
     hasher: RandomState,
     sources: RwLock<Sources>,
-    /// The alerts that this node knew before its start and that may be targets of a rule.
+    /// The alerts from before this node's restart that may be targets of a rule. A source alert that is known only from
+    /// disk may have ended meanwhile, so it can inhibit only these.
     restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
@@ -50,7 +52,7 @@ pub struct Inhibitor {
 struct Rule {
     source: Matchers,
     target: Matchers,
-    /// Index into [`Inhibitor::equals`].
+    /// The rule's list of `equal` labels, as an index into [`Inhibitor::equals`].
     equal: usize,
 }
 
@@ -58,7 +60,8 @@ struct Rule {
 struct Lookup<'a> {
     labels: &'a Labels,
     now: Time,
-    /// The keys of the slots whose active and inactive sources have to be sorted again after this search.
+    /// The keys of the [`Slot`]s (buckets of source alerts) to tidy after this search, by separating their resolved
+    /// sources from the firing ones again.
     untidy: Vec<u64>,
 }
 
@@ -182,8 +185,8 @@ impl Inhibitor {
         found
     }
 
-    /// Returns the slot of the sources that agree with the looked-up labels on the list `equals[equal]`, with the
-    /// slot's key. `None` if there is no such source.
+    /// Returns the bucket of source alerts that have the same values as the alert in `lookup` for the label names in
+    /// `equals[equal]`, together with the bucket's key. `None` if there is no such source.
     fn slot<'s>(&self, sources: &'s Sources, equal: usize, lookup: &mut Lookup<'_>) -> Option<(u64, &'s Slot)> {
         let hash = self.equal_hash(equal, lookup.labels);
         let slot = sources.slots.get(&hash)?;
@@ -193,7 +196,8 @@ impl Inhibitor {
         Some((hash, slot))
     }
 
-    /// Returns the source and the index of the first rule that inhibits the looked-up labels with a source in `slot`.
+    /// Searches `slot`, a bucket of source alerts, for one that inhibits the alert in `lookup`. Returns that source and
+    /// the index of its rule. The first rule in the configuration wins.
     fn first_in(&self, (hash, slot): (u64, &Slot), lookup: &mut Lookup<'_>) -> Option<(Fingerprint, usize)> {
         let mut from = 0;
         while let Some(index) = slot.rule_from(from) {
@@ -206,8 +210,8 @@ impl Inhibitor {
         None
     }
 
-    /// Returns the first firing source in `slot` that inhibits the looked-up labels by the rule at `index`, together
-    /// with `index`.
+    /// Searches `slot`, a bucket of source alerts, for a firing one that inhibits the alert in `lookup` by the rule at
+    /// `index`. Returns the lowest such fingerprint, together with `index`.
     fn active_source(
         &self,
         index: usize,
@@ -257,7 +261,8 @@ impl Inhibitor {
         found.map(|source| (source, index))
     }
 
-    /// Returns the key of the slot for `labels`: a hash of their values for the names in `equals[equal]`.
+    /// Hashes the values that `labels` has for the label names in `equals[equal]`. Source alerts are stored in buckets
+    /// under this hash, so that a target finds those with equal labels.
     fn equal_hash(&self, equal: usize, labels: &Labels) -> u64 {
         let mut hasher = self.hasher.build_hasher();
         equal.hash(&mut hasher);
@@ -276,9 +281,10 @@ impl Inhibitor {
     }
 }
 
-/// Whether `side`, the source or target matchers of a rule, applies to an alert with `labels`. It applies to Carillon's
-/// own `NotificationUndelivered` alert only if it names that alert. Otherwise a broad rule could let that alert and the
-/// undelivered one inhibit each other.
+/// Whether `side`, the source or target matchers of a rule, applies to an alert with `labels`.
+///
+/// Carillon's own `NotificationUndelivered` alert matches only if `side` names it explicitly. Otherwise a broad rule
+/// could let it and the alert whose failed delivery it reports inhibit each other.
 fn applies_to(side: &Matchers, labels: &Labels) -> bool {
     side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
 }

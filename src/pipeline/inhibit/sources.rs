@@ -1,5 +1,6 @@
-//! The alerts that match the source side of some inhibition rule. Two kinds are stored separately, so that a lookup has
-//! to skip few sources: those that match both sides of their rule, and, if there are many, those that have ended.
+//! Stores the alerts that match the source side of some inhibition rule, so that a lookup quickly finds one that
+//! inhibits a target. To keep lookups short, two kinds of sources are stored apart: those that also match their rule's
+//! target side, and, if there are many, those that have resolved.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -13,10 +14,12 @@ use crate::{
     base::{clock::Time, shrink::shrink},
 };
 
-/// The maximum number of ended sources that a lookup may skip before they are moved to [`Slot::inactive`].
+/// The maximum number of resolved source alerts that a lookup may have to skip. Beyond it, they are moved to
+/// [`Slot::inactive`], which lookups do not search.
 pub(super) const SKIPPED_MAX: usize = 32;
-/// The interval at which inactive sources are checked again. A grace period, or a clock that is set back, can make one
-/// active again without any change to the alert.
+/// The interval at which source alerts that were set aside as resolved are checked again. One can count as firing again
+/// without having changed: if the clock is set back, or if its sender gets extra time to post it because this node was
+/// down.
 const RECHECK_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 #[derive(Debug, Default)]
@@ -35,10 +38,11 @@ pub(super) struct SourceLocation {
     pub is_target: bool,
 }
 
-/// The sort key of a source in a slot: the rule's index, [`SourceLocation::is_target`], and the source's fingerprint.
+/// The sort key of a source alert within its [`Slot`]: the rule's index, whether the alert also matches the rule's
+/// target side, and the alert's fingerprint.
 type Key = (usize, bool, Fingerprint);
 
-/// The sources that have the same values for one list of `equal` labels.
+/// A bucket of source alerts that have the same values for one list of `equal` labels.
 #[derive(Debug, Default)]
 pub(super) struct Slot {
     sources: BTreeMap<Key, Arc<Entry>>,
@@ -52,7 +56,8 @@ impl Slot {
         self.sources.len()
     }
 
-    /// Returns the first rule at or after `index` that has an active source in this slot.
+    /// Returns the index of the first inhibition rule at or after `index` that has a source alert in this bucket.
+    /// Sources that were set aside as resolved do not count.
     pub fn rule_from(&self, index: usize) -> Option<usize> {
         self.sources.range((index, false, Fingerprint(0))..).next().map(|((rule, ..), _)| *rule)
     }

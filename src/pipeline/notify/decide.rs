@@ -17,53 +17,57 @@ use crate::base::{
     durations::{ROUNDS_PAUSE, SEARCH_CHECK},
 };
 
-/// The number of times that an attempt may ask the peers without getting the claim, before it pauses for
-/// [`ROUNDS_PAUSE`].
+/// How often one attempt may ask the peers for permission to send without getting it. After that, the attempt pauses
+/// for [`ROUNDS_PAUSE`].
 const ROUNDS_MAX: u32 = 3;
 
-/// The notification that an attempt has to send, as far as the decision depends on it.
+/// The facts about a notification from which [`decide`] works out whether this node may send it now.
 #[derive(Clone, Copy, Debug)]
 pub struct DueNotification {
     /// Why the notification has to be sent; `None` if nothing is due.
     pub reason: Option<Reason>,
-    /// When the notification became due.
+    /// When a flush found that the notification has to be sent.
     pub since: Instant,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
     /// Whether nothing is sent and only the notification log is written, because `send_resolved` is off.
     pub log_only: bool,
-    /// Whether the alerts that cause the notification were posted only to other nodes.
+    /// Whether this node knows the alerts that cause the notification only from gossip: Prometheus posted them to other
+    /// nodes.
     pub posted_elsewhere: bool,
     /// Whether this is the group's first message, and all of its alerts began before this node started.
     pub predates_node: bool,
 }
 
-/// The inputs of [`decide`].
+/// Everything that [`decide`] needs to tell whether this node may send a notification now: the notification's state,
+/// and what is known of the peers.
 #[derive(Clone, Copy, Debug)]
 pub struct DecisionInput {
     pub now: Instant,
     pub due: DueNotification,
     pub peer_attempts: PeerAttempts,
     pub peer_waits: PeerWaits,
-    /// When the retries of the oldest undelivered firing end. It is set only while a peer is retrying.
+    /// The earliest time at which the retries of one of the group's undelivered firing alerts run out. It is set only
+    /// while a peer is retrying, and limits the wait for that peer.
     pub retry_deadline: Option<Instant>,
-    /// Until when this node, which started without state, searches for peers; `None` if it does not search.
+    /// Until when this node keeps looking for peers, because it started without silences and notification log. `None`
+    /// if it is not looking.
     pub search_until: Option<Instant>,
-    /// Whether the peers were asked in this attempt, and all have answered or timed out.
+    /// Whether this attempt has asked the peers for permission to send, and all have answered or timed out.
     pub asked: bool,
 }
 
-/// What an attempt does next.
+/// What an attempt to send a notification does next: skip it, wait, ask the peers for permission, or send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Nothing is due.
+    /// There is nothing to send, so the attempt ends.
     Skip,
     Wait(Wait),
     Ask,
     Send,
 }
 
-/// The decision that a due notification may not be sent yet: until when, and why.
+/// The decision that a notification may not be sent yet: until when it waits, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
     pub until: Instant,
@@ -72,23 +76,27 @@ pub struct Wait {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitReason {
-    /// A peer is asking or sending, or a request that a peer abandoned may still reach the receiver.
+    /// The notification waits because a peer is about to send it or is sending it, or because a request that a peer
+    /// abandoned may still reach the receiver.
     Claimed,
     /// This node backs off after a failure, or waits for the rate limit of a chat service.
     BackOff,
-    /// A peer's turn comes before this node's.
+    /// The notification waits because a peer with an earlier position gets the first chance to send it.
     Position,
-    /// A peer that got the alerts from their sender has failed, and is retrying.
+    /// The notification is left to a peer that is retrying it after a failure. Prometheus posted the alerts to that
+    /// peer, and not to this node.
     PeerRetries,
-    /// The alerts that the flush found due have been muted since.
+    /// The alerts that the flush wanted to send were muted after the flush, so the notification waits for the mute to
+    /// end.
     Muted,
-    /// This node started without state. Peers that it has not found yet may have sent or silenced the message.
+    /// This node started without silences and notification log, and waits while it looks for peers. A peer that it has
+    /// not found yet may have sent or silenced the message.
     Search,
 }
 
 impl DueNotification {
-    /// Returns the end of the backoff that applies. A notification that is only logged ignores the backoff, because its
-    /// group cannot be removed until the log is written.
+    /// Returns when this node's backoff ends; `None` if no backoff applies. A notification that is only written to the
+    /// notification log ignores the backoff, because its group cannot be removed until the log is written.
     fn back_off_until(&self) -> Option<Instant> {
         if self.log_only { None } else { self.retry_at }
     }
@@ -102,8 +110,9 @@ pub fn predates(notification: &Notification, started_at: Time) -> bool {
         && notification.alerts.iter().all(|alert| alert.starts_at < started_at)
 }
 
-/// Returns the instant from which the nodes' turns count, and the updated send deadline. If the turns begin later than
-/// the flush, the deadline is postponed with them.
+/// Returns the instant from which each node counts the wait for its position in the cluster. Also returns
+/// `send_deadline`, the time at which this node stops waiting for peers, postponed if those waits begin later than the
+/// flush.
 #[must_use]
 pub fn turns_begin(
     due: &DueNotification,
@@ -140,8 +149,10 @@ pub fn turns_begin(
     (begin, send_deadline)
 }
 
-/// Returns what the attempt does next, and the updated send deadline. The first rule that applies wins. Only two rules
-/// postpone the deadline: a new node's search for peers, and the retries of a peer that got the post.
+/// Decides whether an attempt skips its notification, waits, asks the peers for permission, or sends.
+///
+/// Also returns `send_deadline`, the time at which this node stops waiting for peers. It is postponed in only two
+/// cases: this node is new and still looks for peers, or it leaves the message to a peer that is retrying.
 #[must_use]
 pub fn decide(decision_input: &DecisionInput, mut send_deadline: SendDeadline) -> (Decision, SendDeadline) {
     let DecisionInput { now, due, peer_attempts, peer_waits, retry_deadline, search_until, asked } = *decision_input;
@@ -188,8 +199,8 @@ pub fn decide(decision_input: &DecisionInput, mut send_deadline: SendDeadline) -
     (decision, send_deadline)
 }
 
-/// Returns the pause after a peer won the claim, when this node has asked `rounds` times. Returns `None` while `rounds`
-/// is below `ROUNDS_MAX`, and the node then decides again at once.
+/// Returns how long to pause after this node has asked the peers `rounds` times for permission to send, and did not get
+/// it. Returns `None` while `rounds` is below `ROUNDS_MAX`, and the node then decides again at once.
 #[must_use]
 pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
     (rounds >= ROUNDS_MAX).then_some(Wait { until: now + ROUNDS_PAUSE, reason: WaitReason::Claimed })

@@ -33,46 +33,51 @@ pub struct DedupSettings {
     pub repeat_interval: Duration,
 }
 
-/// The flush being evaluated.
+/// The timing of one flush of a group. The dedup stage uses it to tell whether a message in the notification log, such
+/// as a peer's, already covers this flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Flush {
     /// The time for which the flush was scheduled.
     pub tick: Time,
-    /// When the group started over, or was last reloaded. A message of an earlier flush cannot stand in for this flush.
-    /// `None` for a new group, which a peer may have begun earlier.
+    /// The start of the group's current flush schedule, such as its last reload or a new `group_wait`. A message logged
+    /// for a flush before this time does not cover the current flush. `None` for a new group, which a peer may have
+    /// begun earlier.
     pub since: Option<Time>,
-    /// Whether another route has the same key and receiver. The groups of both then share a log entry, but each keeps
-    /// its own schedule.
+    /// Whether another route has the same group key and receiver. The groups of both routes then share one entry of the
+    /// notification log, but each keeps its own flush schedule.
     pub shares_entry: bool,
 }
 
 impl Flush {
-    /// Whether a logged message of the flush at `tick` may belong to this group's current schedule.
+    /// Whether a message that was logged for a flush at the time `tick` can count as one of this group's flushes. It
+    /// cannot if it predates the group's current schedule, or if another route shares the log entry.
     #[must_use]
     pub fn owns(&self, tick: Time) -> bool {
         !self.shares_entry && Some(tick) >= self.since
     }
 }
 
-/// The dedup stage's result for one alert: how the next message lists it, and whether it makes that message due.
+/// The dedup stage's result for one alert: how the next message lists it, and whether it is a reason to send that
+/// message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DedupStatus {
-    /// The alert is listed as firing, and makes the message due because the receiver lacks it.
+    /// The alert is listed as firing. The receiver does not know that it fires, so the message has to be sent.
     NewFiring,
-    /// The alert is listed as firing. The receiver has it already, so it is due again only as a repeat.
+    /// The alert is listed as firing. The receiver knows that already, so the alert causes a message only as a repeat.
     Firing,
-    /// The alert is listed as firing, but makes no message due, not even a repeat. For example, it is acknowledged.
+    /// The alert is listed as firing, but never causes a message, not even a repeat. For example, someone has
+    /// acknowledged it.
     QuietFiring,
-    /// The alert is listed as resolved, and makes the message due because the receiver has it as firing.
+    /// The alert is listed as resolved. The receiver still believes that it fires, so the message has to be sent.
     End,
-    /// The alert is listed as resolved. The receiver never had it as firing, so it makes a message due only if the
-    /// group is open.
+    /// The alert is listed as resolved, but the receiver was never told that it fired. It causes a message only if the
+    /// group's last message listed some firing alert.
     UnknownEnd,
-    /// The alert is listed as resolved, but makes no message due while other alerts fire. For example, the last message
+    /// The alert is listed as resolved, but causes no message while other alerts fire. For example, the last message
     /// already had an earlier resolution of it.
     QuietEnd,
-    /// The alert has ended, but is in its grace period, in which its sender may post it again after this node was down.
-    /// It is left out, and a message that would close the group's incident waits for the grace period.
+    /// The alert has expired, but perhaps only because this node was down, so its sender gets a grace period to post it
+    /// again. The alert is left out, and a message that would close the group's incident waits for that period.
     InGrace,
     LeftOut,
 }
@@ -96,7 +101,7 @@ pub struct Dedup<'a> {
     entry: Option<&'a LogEntry>,
     undelivered: Option<&'a UndeliveredFirings>,
     now: Time,
-    /// When the request of the last message began, computed on first use.
+    /// When the request for the last message in the log entry began. It is computed on first use.
     last_requested_at: OnceCell<Option<Time>>,
 }
 
@@ -110,8 +115,8 @@ impl<'a> Dedup<'a> {
         self.entry?.history(alert)
     }
 
-    /// Whether a request that was answered at `answered_at` belongs to the last message. If requests of two nodes
-    /// overlap, both do.
+    /// Whether a logged request that was answered at `answered_at` counts as the group's most recent message. If the
+    /// last requests of two nodes overlapped in time, both count.
     fn is_in_last(&self, answered_at: Time) -> bool {
         self.entry.is_some_and(|entry| {
             answered_at == entry.notified_at
@@ -139,8 +144,8 @@ impl<'a> Dedup<'a> {
         self.entry.is_some_and(LogEntry::may_be_closed)
     }
 
-    /// Returns the alert's status in the next message, and its snapshot. The snapshot is changed to resolved if the log
-    /// has a resolution that this node's copy has missed.
+    /// Returns how the next message lists the alert, and whether the alert is a reason to send. Also returns
+    /// `snapshot`, changed to resolved if the notification log has a resolution that this node has missed.
     #[must_use]
     #[inline]
     pub fn dedup_status(&self, snapshot: &AlertSnapshot) -> (DedupStatus, AlertSnapshot) {
@@ -194,10 +199,10 @@ impl<'a> Dedup<'a> {
         (dedup_status, snapshot)
     }
 
-    /// Returns why the integration must be notified now; `None` if nothing is due.
+    /// Returns why the integration must be notified now; `None` if there is nothing to send.
     ///
     /// `lifted(index, since)` returns whether a silence of the alert `snapshots[index]` has ended after `since`, which
-    /// makes a repeat due. `lifted` is `None` if no silence has ended recently.
+    /// causes a repeat. `lifted` is `None` if no silence has ended recently.
     #[must_use]
     pub fn reason(
         &self,
@@ -232,11 +237,11 @@ impl<'a> Dedup<'a> {
         is_repeat.then_some(Reason::RepeatIntervalElapsed)
     }
 
-    /// Whether all resolutions in the message are silenced ones, while another notified alert may still fire. The
-    /// message would close that alert's incident, and Alertmanager sends nothing in this case.
+    /// Whether an "all resolved" message would wrongly close an incident: it would list only silenced alerts, while
+    /// another alert that the receiver knows may still fire. Alertmanager sends nothing in this case.
     ///
-    /// An unmuted resolution does close the incident, as in Alertmanager. Otherwise a long silence would keep the
-    /// incident open, and the group's later alerts would page nobody.
+    /// If an unmuted alert has resolved, the message does close the incident, as in Alertmanager. Otherwise a long
+    /// silence would keep the incident open, and the group's later alerts would page nobody.
     fn would_close_through_silence(&self, snapshots: &[AlertSnapshot]) -> bool {
         let dedup_statuses = || snapshots.iter().map(|snapshot| self.dedup_status(snapshot));
         let may_fire = |snapshot: &AlertSnapshot| !snapshot.phase.is_over() || snapshot.phase == Phase::InGrace;
@@ -249,8 +254,8 @@ impl<'a> Dedup<'a> {
             && dedup_statuses().any(|(_, snapshot)| is_open(&snapshot))
     }
 
-    /// Returns for each [`DedupStatus`] whether some alert has it for the purposes of this flush. `made_at` is the
-    /// result of [`Dedup::made_at`].
+    /// Returns one flag for each [`DedupStatus`], set if some alert has that status. If a message was already sent for
+    /// this flush, `made_at` is its flush time, and alerts that changed later wait for the next flush.
     fn dedup_statuses(
         &self,
         snapshots: &[AlertSnapshot],
@@ -302,8 +307,9 @@ impl<'a> Dedup<'a> {
         found
     }
 
-    /// Returns when the request of this group's last message began. Ignores another node's messages that listed only
-    /// firing alerts which this group lacks. `None` if no alert of the group was notified as firing.
+    /// Returns when the request for this group's last message began; `None` if no alert of the group was notified as
+    /// firing. A node with another configuration may write to the same log entry, so another node's message is ignored
+    /// if it listed only firing alerts that this group lacks.
     fn last_requested_at_of_group(&self, snapshots: &[AlertSnapshot]) -> Option<Time> {
         let members: HashSet<AlertHash> = snapshots.iter().map(|snapshot| snapshot.hash).collect();
         let own = snapshots
@@ -321,10 +327,10 @@ impl<'a> Dedup<'a> {
         histories.filter_map(|(_, history)| history.last_begun()).max()
     }
 
-    /// Returns the flush time of the last message, if that message already covers `flush`; otherwise `None`.
+    /// Checks whether some node has already sent the message for `flush`, and if so returns that message's flush time.
     ///
-    /// It does so if some node sent it for a flush less than `group_interval` before this one, and it listed one of the
-    /// group's alerts as firing. A flush time far in the future comes from a wrong clock and is ignored.
+    /// The last logged message counts if its flush was less than `group_interval` before this one, and it listed one of
+    /// the group's alerts as firing. A flush time far in the future comes from a wrong clock and is ignored.
     #[must_use]
     pub fn made_at(&self, snapshots: &[AlertSnapshot], settings: DedupSettings, flush: Flush) -> Option<Time> {
         let entry = self.entry?;
@@ -338,8 +344,8 @@ impl<'a> Dedup<'a> {
         stands_for_flush.then_some(entry.due_at)
     }
 
-    /// Whether the last message listed one of the firings in `snapshots`. If not, the message may be from a node with
-    /// another configuration, whose groups have the same keys.
+    /// Whether the last logged message listed one of the alerts in `snapshots` as firing. If not, the message may be
+    /// from a node with another configuration, whose groups have the same group keys.
     #[must_use]
     pub fn continues(&self, snapshots: &[AlertSnapshot]) -> bool {
         snapshots.iter().any(|snapshot| self.notified_as(snapshot) == NotifiedAs::Firing)
@@ -387,8 +393,8 @@ pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Du
     plus(counts_from, repeat_interval)
 }
 
-/// Returns how far two nodes' times for the same flush may differ. Each node derives its flush times from the moment at
-/// which it read the first post.
+/// Returns how far the times of one flush may differ between two nodes. They differ because each node schedules a
+/// group's flushes from the moment at which it received the group's first alert.
 fn tick_tolerance(group_interval: Duration) -> TimeDelta {
     CLOCK_ERROR.min(delta(group_interval / 10))
 }
@@ -397,7 +403,8 @@ fn plus(at: Time, interval: Duration) -> Time {
     at.checked_add_signed(delta(interval)).unwrap_or(Time::MAX_UTC)
 }
 
-/// Whether the last message in `entry` listed firing alerts, which means that the group is open.
+/// Whether the last message in the notification log's `entry` listed firing alerts, so that the receiver has an open
+/// incident for the group.
 #[must_use]
 pub fn says_firing(entry: &LogEntry) -> bool {
     let requested_at = last_requested_at(entry);

@@ -1,4 +1,5 @@
-//! One configured integration of a receiver, and its metrics.
+//! Defines [`Integration`], through which the pipeline sends to one webhook, mailbox or other destination of a
+//! receiver, and the counters of its notifications.
 
 use std::{sync::Arc, time::Duration};
 
@@ -58,7 +59,8 @@ impl Counters {
         }
     }
 
-    /// Counts each way in which an accepted notification was degraded.
+    /// Updates the metrics for a notification that was accepted, but not in its configured form. Increments one counter
+    /// for each kind of deviation in `degradations`.
     pub fn count_degradations(&self, degradations: &Degradations) {
         for (kind, counter) in &self.degraded {
             if degradations.has(*kind) {

@@ -1,4 +1,5 @@
-//! Limits concurrent attempts, and spaces out the retries of groups that are not urgent. Pure.
+//! Limits how many attempts to send notifications run at once, and spaces out the retries of groups without firing
+//! alerts. A *job* is one group's notification to one integration. Pure.
 //!
 //! Each integration of each receiver runs a few dozen attempts at once, so that a burst reuses its connections. That
 //! limit is soft: a job that has been queued for two seconds starts regardless, so groups that hang or fail delay no
@@ -17,11 +18,13 @@ use crate::base::{
     shrink::shrink,
 };
 
-/// The soft limit on concurrent attempts for one integration. A job that has been queued too long may exceed it.
+/// The number of notifications that one integration sends at once. The limit is soft: a notification that has been
+/// queued too long starts anyway.
 const RUNNING_PER_INTEGRATION: usize = 64;
 /// The maximum number of concurrent attempts of all integrations, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
-/// The number of slots beyond the total limit, for attempts whose send deadline has passed.
+/// How many attempts may run beyond the total limit on concurrent attempts. This reserve is for queued notifications
+/// whose deadline for sending has passed.
 const RESERVE: usize = 64;
 
 /// Identifies one integration of one receiver.
@@ -34,25 +37,29 @@ pub struct IntegrationKey {
 
 #[derive(Debug)]
 struct IntegrationState<J> {
-    /// The waiting jobs, each with the time at which it was queued. Queue 0 has first attempts, and queue 1 retries.
+    /// The notifications that wait to start, each with the time at which it was queued. Queue 0 has first attempts, and
+    /// queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
-    /// The jobs whose last attempt failed, each with whether another job's success has already triggered its retry. If
-    /// a job fails after such a retry, its message is at fault and not the receiver.
+    /// The notifications whose last attempt failed. The flag is set once a notification was retried early because
+    /// another one to this integration succeeded. If it fails even then, its message is at fault and not the receiver.
     failing: HashMap<J, bool>,
-    /// The failing jobs that take turns to probe the receiver: see [`AttemptLimiter::share_probe`].
+    /// The failed notifications that are not urgent. They are retried one at a time, to test whether the receiver is
+    /// back: see [`AttemptLimiter::share_probe`].
     probing: HashSet<J>,
-    /// The latest retry time that was given to one of the `probing` jobs.
+    /// The latest retry time given to one of the non-urgent notifications in `probing`. The next of them is scheduled
+    /// at least [`PROBE_GAP`] later.
     last_probe: Option<Instant>,
 }
 
-/// Counts the running attempts, and queues the jobs that exceed the limits. `J` identifies a job to the caller.
+/// Limits how many attempts to send notifications run at once, for each integration and in total, and queues the rest.
+/// `J` is the caller's identifier of a notification, which is called a job here.
 #[derive(Debug)]
 pub struct AttemptLimiter<J> {
     states: HashMap<IntegrationKey, IntegrationState<J>>,
-    /// The integrations that have queued jobs, each once, in round-robin order.
+    /// The integrations that have queued notifications, each once, in the round-robin order in which they are served.
     rotation: VecDeque<IntegrationKey>,
-    /// The queued jobs that have not been started yet.
+    /// The notifications that are queued and have not been started yet, of all integrations.
     waiting: HashSet<J>,
     running: usize,
     running_max: usize,
@@ -81,7 +88,8 @@ impl<J> IntegrationState<J> {
 }
 
 impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
-    /// Creates a limiter that lets attempts use a third of `open_files_max`, because the web server may take half.
+    /// Creates a limiter that lets attempts use a third of `open_files_max`, the process's limit on file descriptors.
+    /// It takes no more because the web server may use half.
     #[must_use]
     pub fn new(open_files_max: Option<u64>) -> Self {
         let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
@@ -100,13 +108,14 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.running
     }
 
-    /// Returns whether the total limit allows another first attempt, and whether it allows another retry. Retries leave
-    /// half of all slots to first attempts.
+    /// Returns whether the total limit on concurrent attempts allows another first attempt, and whether it allows
+    /// another retry. Retries start only below half of the limit, to leave room for first attempts.
     fn room(&self) -> [bool; 2] {
         [self.running < self.running_max, self.running < self.running_max / 2]
     }
 
-    /// Takes a slot for `job` and returns `true` if it may start at once. Otherwise queues it and returns `false`.
+    /// Counts an attempt for the notification `job` as running and returns `true`, if the limits let it start at once.
+    /// Otherwise queues it and returns `false`.
     pub fn enter(&mut self, integration_key: &IntegrationKey, job: &J, now: Instant) -> bool {
         let room = self.room();
         let state = self.states.entry(integration_key.clone()).or_default();
@@ -127,8 +136,9 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         false
     }
 
-    /// Takes a slot for a queued `job` ahead of its turn, from the reserve if need be. Returns `false` if the job is
-    /// not queued or the reserve is used up. An integration without a running job always gets a slot.
+    /// Starts the queued notification `job` ahead of the queue, exceeding the total limit by up to `RESERVE` attempts.
+    /// Returns `false` if `job` is not queued or that reserve is used up. An integration with no running attempt may
+    /// start one even then.
     pub fn force(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
         let state = self.states.entry(integration_key.clone()).or_default();
         let has_room = self.running < self.running_max + RESERVE || state.running == 0;
@@ -141,7 +151,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         true
     }
 
-    /// Releases the slot of a job that has ended.
+    /// Records that one of the integration's attempts has ended, so that it no longer counts against the limits.
     pub fn leave(&mut self, integration_key: &IntegrationKey) {
         if let Some(state) = self.states.get_mut(integration_key) {
             state.running = state.running.saturating_sub(1);
@@ -152,8 +162,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         }
     }
 
-    /// Takes a slot for the next queued job that may start at `now`, and returns the job with its integration. `None`
-    /// if no job may start.
+    /// Dequeues the next notification that the limits allow to start at `now`, counts it as running, and returns it
+    /// with its integration. `None` if none may start.
     pub fn start_next(&mut self, now: Instant) -> Option<(IntegrationKey, J)> {
         let room = self.room();
         for _ in 0..self.rotation.len() {
@@ -183,14 +193,15 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         None
     }
 
-    /// Records a retryable failure.
+    /// Records that the notification `job` has failed and will be retried. Its next attempt queues behind first
+    /// attempts.
     pub fn failed(&mut self, integration_key: &IntegrationKey, job: &J) {
         self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Returns the retry time of a failed `job` that is not urgent: `at` or later, and at least [`PROBE_GAP`] after the
-    /// previous job of this kind. These jobs take turns to probe the receiver, so one that is down for days gets few
-    /// requests however many jobs wait. The first success retries them all.
+    /// Returns the retry time of `job`, a failed notification that is not urgent: `at` or later, and at least
+    /// [`PROBE_GAP`] after the integration's previous retry of this kind. A receiver that is down for days thus gets
+    /// few requests, however many notifications wait. After the first success, all are retried at once.
     pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(integration_key.clone()).or_default();
         let turn = match state.last_probe {
@@ -203,12 +214,14 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         turn
     }
 
-    /// Removes `job` from the jobs that take turns to probe the receiver. Returns whether it was one of them.
+    /// Removes the notification `job` from the non-urgent ones, whose retries [`Self::share_probe`] spaces out. Returns
+    /// whether it was one of them.
     pub fn stop_sharing(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
         self.states.get_mut(integration_key).is_some_and(|state| state.probing.remove(job))
     }
 
-    /// Records the success of `job`. Returns the integration's failed jobs that should now be retried at once.
+    /// Records that the notification `job` was delivered, which shows that the receiver works. Returns the
+    /// integration's failed notifications that should therefore be retried at once.
     pub fn succeeded(&mut self, integration_key: &IntegrationKey, job: &J) -> Vec<J> {
         let Some(state) = self.states.get_mut(integration_key).filter(|state| !state.failing.is_empty()) else {
             return Vec::new();
@@ -232,7 +245,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         woken
     }
 
-    /// Forgets the failure of a job that will not be retried.
+    /// Forgets that the notification `job` has failed, because it will not be retried.
     pub fn forget(&mut self, integration_key: &IntegrationKey, job: &J) {
         if let Some(state) = self.states.get_mut(integration_key) {
             state.failing.remove(job);
@@ -243,7 +256,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         }
     }
 
-    /// Frees the capacity that an alert storm has left behind.
+    /// Frees the unused capacity of the queues and tables, which grow during an alert storm.
     pub fn shrink(&mut self) {
         shrink!(self.waiting);
         for state in self.states.values_mut() {
@@ -255,7 +268,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         }
     }
 
-    /// Forgets all failures.
+    /// Forgets which notifications have failed, so that their next attempts count as first attempts. It is called after
+    /// a reload.
     pub fn reset(&mut self) {
         for state in self.states.values_mut() {
             state.failing.clear();

@@ -1,4 +1,5 @@
-//! How Alertmanagers in the same cluster delay this node's turn to send (docs/developing/mixed-cluster.md). Pure.
+//! Computes how much longer this node waits before it sends, when its cluster also contains Prometheus Alertmanagers,
+//! as during a migration (docs/developing/mixed-cluster.md). Pure.
 //!
 //! Times in examples are seconds.
 
@@ -13,16 +14,18 @@ use crate::base::{clock::Time, durations::FLUSH_LATENESS};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Precedence {
     None,
-    /// Some of the alerts began before this node started, so the Alertmanagers' waits have begun already.
+    /// Some of the alerts began before this node started. The cluster's Alertmanagers therefore got them first, and are
+    /// further along in their wait to send.
     GotAlertsFirst,
     /// The Alertmanagers have been notifying the group. The value is the time from this node's flush to their next one.
     NextFlushIn(Duration),
 }
 
 impl Precedence {
-    /// Returns the precedence for a group that the Alertmanagers have been notifying, last at `their_flush`.
+    /// Returns how long after this node's flush at `own_flush` the cluster's Alertmanagers flush a group that they have
+    /// been notifying. `their_flush` is the flush time of their last notification.
     ///
-    /// Example: the Alertmanagers flush a group at 0, 300 and 600. This node starts at 400, lacks some alerts, and
+    /// Example: the Alertmanagers flush a group at 0, 300 and 600 s. This node starts at 400, lacks some alerts, and
     /// flushes at 430. Its wait counts from 600, as theirs do.
     #[must_use]
     pub fn of_open_group(their_flush: Time, own_flush: Time, group_interval: Duration) -> Self {
@@ -31,7 +34,8 @@ impl Precedence {
         Precedence::NextFlushIn((next - own_flush).to_std().unwrap_or_default())
     }
 
-    /// Returns the precedence for a group that no Alertmanager has been notifying. `started_at` is this node's start.
+    /// Returns whether the cluster's Alertmanagers send first, for a group that none of them has been notifying. They
+    /// do if this is the group's first notification and one of its alerts began before `started_at`, this node's start.
     #[must_use]
     pub fn of_other_group(notification: &Notification, started_at: Time) -> Self {
         let is_late = notification.reason == Reason::FirstNotification
@@ -39,8 +43,9 @@ impl Precedence {
         if is_late { Precedence::GotAlertsFirst } else { Precedence::None }
     }
 
-    /// Returns the instant from which the nodes' waits count, for a notification that became due at `since`. `usual` is
-    /// that instant in a cluster without Alertmanagers.
+    /// Returns the instant from which each node counts the wait for its position, in a cluster with Alertmanagers.
+    /// `since` is when the flush found something to send, and `usual` is the result for a cluster without
+    /// Alertmanagers.
     pub(super) fn turns_begin(self, since: Instant, usual: Instant, position: &Position) -> Instant {
         match self {
             Precedence::None => usual,
@@ -50,12 +55,12 @@ impl Precedence {
     }
 }
 
-/// Returns how long this node waits for the Alertmanagers that come before it. `so_far` is the previous result, and
-/// `by_present_members` is the wait that the current members require. The wait does not shrink while any of those
-/// Alertmanagers is left.
+/// Returns how long this node waits for the Alertmanagers that come before it in the cluster. `so_far` is the previous
+/// result, and `by_present_members` is the wait that the current members require. The wait does not shrink while any of
+/// those Alertmanagers is left.
 ///
-/// Example: two Alertmanagers wait until 0 and 15, and this node until 30. The first leaves at 5. The second still
-/// sends at 15, so this node stays at 30.
+/// Example: two Alertmanagers wait 0 and 15 s, and this node 30 s. The first leaves after 5 s. The second still sends
+/// at 15 s, so this node stays at 30 s.
 #[must_use]
 pub fn delay(so_far: Duration, by_present_members: Duration) -> Duration {
     if by_present_members.is_zero() { Duration::ZERO } else { so_far.max(by_present_members) }

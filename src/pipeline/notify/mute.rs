@@ -36,7 +36,7 @@ impl Suppression {
     }
 }
 
-/// What mutes an alert.
+/// The cause that mutes an alert: an inhibition, a time interval of its route, or silences.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Mute {
     Inhibited {
@@ -46,7 +46,8 @@ pub enum Mute {
     },
     /// A time interval mutes the alert's route. The value says whether it is an active or a mute interval.
     Interval(Suppression),
-    /// The silences with these ids match the alert. If all are acknowledgements, the time is the start of the first.
+    /// The silences with these ids match the alert. The time is set only if all of them are acknowledgements, which
+    /// mute an alert only while it fires. It is the start of the earliest one.
     Silenced(Vec<SilenceId>, Option<Time>),
 }
 
@@ -60,7 +61,8 @@ impl Mute {
         }
     }
 
-    /// Returns a hash of the inhibiting alert and rule, of the time stage, or of the silences' ids.
+    /// Returns a hash that identifies what mutes the alert: the inhibiting alert and rule, the kind of time interval,
+    /// or the silences' ids.
     fn cause_hash(&self) -> u64 {
         match self {
             Mute::Inhibited { source, rule } => source.0.wrapping_add(*rule as u64),
@@ -96,8 +98,8 @@ impl Intervals {
         Intervals { active: found(&route.active_time_intervals), mute: found(&route.mute_time_intervals) }
     }
 
-    /// Returns the stage that mutes the route at `at`, and the names of the intervals responsible; `None` if the route
-    /// is not muted. A route that is outside all of its active intervals is muted by all of them.
+    /// Returns whether active or mute time intervals mute the route at `at`, and the names of those intervals; `None`
+    /// if the route is not muted. A route that is outside all of its active intervals is muted by all of them.
     #[must_use]
     pub fn muting(&self, at: Time) -> Option<(Suppression, Vec<Arc<str>>)> {
         let names = |intervals: &[(Arc<str>, Arc<TimeInterval>)], wanted: &dyn Fn(&TimeInterval) -> bool| {
@@ -118,13 +120,14 @@ impl Intervals {
 pub struct MuteStages<'a> {
     pub inhibitor: &'a Inhibitor,
     pub silences: &'a Silences,
-    /// The time stage that mutes the route, from [`Intervals::muting`]; `None` if neither does.
+    /// Whether the route's active or its mute time intervals mute it, from [`Intervals::muting`]; `None` if neither do.
     pub interval: Option<Suppression>,
     pub now: Time,
 }
 
 impl MuteStages<'_> {
-    /// Returns what mutes the alert in the first stage that does so; `None` if the alert is not muted.
+    /// Checks the alert against inhibitions, time intervals and silences, in this order, and returns the first that
+    /// mutes it; `None` if the alert is not muted.
     #[must_use]
     pub fn mute(&self, fingerprint: Fingerprint, labels: &Labels) -> Option<Mute> {
         if let Some((source, rule)) = self.inhibitor.inhibited_by(labels, self.now) {

@@ -23,11 +23,11 @@ use crate::base::durations::{
 const GROWTH: f64 = 0.5;
 /// The jitter of the backoff, as a fraction in either direction.
 const SPREAD: f64 = 0.5;
-/// The number of failures to which a backoff is reduced when its receiver recovers. The shorter waits of a full reset
-/// would not spread a backlog over a rate limit, and would only cost requests.
+/// When a receiver recovers, the backoff of its waiting notifications is reduced to that after this many failures. A
+/// full reset would retry the backlog too fast for a rate limit, and only waste requests.
 const STEPS_AFTER_OUTAGE: u32 = 6;
 
-/// The minimum number of latencies from which a timeout is estimated.
+/// The minimum number of measured request latencies from which an integration's timeout is estimated.
 const LATENCIES_MIN: usize = 3;
 const LATENCIES_KEPT: usize = 32;
 
@@ -51,7 +51,8 @@ impl LatencyWindow {
         Some(self.estimate())
     }
 
-    /// Like [`Self::timeout_estimate`], but from any number of samples. Returns zero if there is none.
+    /// Returns four times the longest recent request latency, or zero if none was measured. Unlike
+    /// [`Self::timeout_estimate`], it needs no minimum number of samples.
     #[must_use]
     pub fn estimate(&self) -> Duration {
         self.0.iter().max().map_or(Duration::ZERO, |longest| *longest * 4)
@@ -63,12 +64,14 @@ impl LatencyWindow {
 pub struct BackOff {
     /// The longest wait between attempts, if one node retries alone.
     pub longest: Duration,
-    /// The number of independently retrying Alertmanagers whose combined rate of attempts is matched. At least 1.
+    /// The number of nodes that share the backoff, at least 1. The waits are shortened so that together they retry as
+    /// often as this many independent Alertmanagers would.
     pub nodes: u32,
 }
 
 impl BackOff {
-    /// Returns the wait after failure number `failures`, counted from 1. `random` is uniform in [0, 1).
+    /// Returns the wait before the next retry, after `failures` failed attempts (at least 1). `random` sets the jitter,
+    /// and is uniform in [0, 1).
     fn after(self, failures: u32, random: f64) -> Duration {
         let steps = i32::try_from(failures.saturating_sub(1).min(64)).unwrap_or(64);
         let factor = 1.0 + GROWTH / f64::from(self.nodes);
@@ -83,8 +86,8 @@ impl BackOff {
     }
 }
 
-/// Whether more frequent retries after `error` do no harm. They do harm if the request may have arrived, since each
-/// retry could be a duplicate, and if the receiver is rate-limiting.
+/// Whether it is safe to shorten the backoff after `error`. It is not if the receiver is rate-limiting, or if the
+/// request may have arrived, since each retry could then be a duplicate.
 #[must_use]
 pub fn allows_fast_retry(error: &NotifyError) -> bool {
     error.progress != Progress::Ambiguous && error.reason != FailureReason::RateLimited
@@ -96,14 +99,15 @@ pub fn longest_wait(group_interval: Duration) -> Duration {
     (group_interval * 4 / 5).clamp(LONGEST_WAIT.start, LONGEST_WAIT.end)
 }
 
-/// The retry state of one notification, from its first failure until it is sent or no longer due.
+/// The retry state of one notification, from its first failure until it is sent or no longer needed.
 #[derive(Clone, Debug)]
 pub struct Failures {
     /// The number of this node's failed attempts since the last success or reload.
     count: u32,
-    /// The number of failures on all nodes that determines the backoff.
+    /// The number of failed attempts on all nodes together, from which the length of the backoff is computed.
     steps: u32,
-    /// The number of the peers' failures that `steps` already accounts for.
+    /// How many of the peers' failed attempts have already been added to the backoff's `steps`, so that none is added
+    /// twice.
     peer_failures: u32,
     /// The timeout of the next attempt.
     pub attempt_limit: Duration,
@@ -171,8 +175,9 @@ impl Failures {
         self.last_text.as_deref()
     }
 
-    /// Doubles the timeout of the next attempt, up to a maximum. Call it after a timeout, so that a slow receiver does
-    /// not time out on every attempt.
+    /// Doubles the timeout of the next attempt, up to a maximum, so that a slow receiver does not time out on every
+    /// attempt. It is called only when an attempt has reached that timeout, not after any timeout: one that the
+    /// integration itself reports, such as while connecting, does not count.
     pub fn double_limit(&mut self) {
         self.attempt_limit = (self.attempt_limit * 2).min(ATTEMPT_LIMIT_MAX);
     }
@@ -200,7 +205,8 @@ impl Episode {
         now >= self.deadline
     }
 
-    /// Returns the `reason` label under which the episode is counted if it fails.
+    /// Returns the `reason` label for the metric of failed notifications, in case this series of attempts ends without
+    /// success. It is the reason of the last error, or an exceeded deadline if there was no error.
     #[must_use]
     pub fn failure(&self) -> FailureReason {
         self.last_reason.unwrap_or(FailureReason::ContextDeadlineExceeded)

@@ -17,16 +17,17 @@ use tokio::time::Instant;
 
 use crate::base::durations::{ATTEMPT_LIMIT_MAX, SEND_DEADLINE_SLACK, SEND_DEADLINE_SLACK_STARVED};
 
-/// The latest time for the next attempt of one notification.
+/// The time at which this node stops waiting for its peers and sends a notification anyway. It is a few seconds after
+/// an Alertmanager in the same position would send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SendDeadline {
     /// When an Alertmanager would send, plus any postponements. The deadline is a few seconds later.
     moment: Instant,
-    /// The latest time to which peers' requests in flight can postpone `moment`.
+    /// The limit on how far the deadline's `moment` can be postponed because peers report that they are sending.
     bound: Instant,
-    /// Whether a pause of the process has postponed the deadline already.
+    /// Whether the deadline was already postponed because this process was paused. Only one pause may postpone it.
     was_paused: bool,
-    /// Whether the process is being paused again and again.
+    /// Whether the process is being paused again and again. If so, it waits less for its peers before it sends.
     is_starved: bool,
 }
 
@@ -38,14 +39,15 @@ impl SendDeadline {
         SendDeadline { moment, bound: moment + ATTEMPT_LIMIT_MAX.max(timeout), was_paused: false, is_starved: false }
     }
 
-    /// Returns the time from which this node no longer waits for its turn among the nodes.
+    /// Returns the time from which this node's position in the cluster no longer delays the notification. The deadline
+    /// itself is a few seconds later.
     #[must_use]
     pub fn moment(&self) -> Instant {
         self.moment
     }
 
-    /// Returns the time from which this node asks its peers even if gossip has not settled. `None` means at once,
-    /// because the process is being paused again and again.
+    /// Returns the time at which this node stops waiting for gossip to settle, and asks its peers for permission to
+    /// send. `None` means at once, because the process is being paused again and again.
     #[must_use]
     pub fn asks_at(&self) -> Option<Instant> {
         (!self.is_starved).then_some(self.moment + SEND_DEADLINE_SLACK / 3)
@@ -70,7 +72,8 @@ impl SendDeadline {
         self.bound += delay;
     }
 
-    /// Undoes any postponement beyond `now`, because the backoff of all nodes has ended early.
+    /// Brings a postponed deadline forward as if an Alertmanager would send at `now`, because the retry backoff of all
+    /// nodes has ended early.
     pub fn end_back_off(&mut self, now: Instant) {
         self.moment = self.moment.min(now);
     }

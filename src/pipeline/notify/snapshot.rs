@@ -18,8 +18,8 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Muting {
     None,
-    /// Only acknowledgements match the alert, the first of them since this time. An acknowledgement is a silence that
-    /// mutes an alert only while it fires.
+    /// The alert is muted only by acknowledgements, the earliest of which began at this time. An acknowledgement is a
+    /// silence that mutes an alert only while it fires.
     Acknowledged(Time),
     /// The alert is silenced, but `--silences.send-resolved` lets its resolution through.
     UntilResolved,
@@ -29,7 +29,7 @@ pub enum Muting {
     Suppressed,
 }
 
-/// The state of one alert at one flush.
+/// A copy of one alert's state at one flush, which the dedup stage compares with the notification log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AlertSnapshot {
     pub hash: AlertHash,
@@ -39,32 +39,35 @@ pub struct AlertSnapshot {
     pub accepted_at: Time,
     /// When the alert was last posted.
     pub updated_at: Time,
-    /// The latest `startsAt` that a sender gave for this firing. A start in the future says nothing about the order of
-    /// firings, so `accepted_at` replaces it.
+    /// The latest `startsAt` that a sender gave since the alert last began to fire. If that lay in the future, it
+    /// cannot show which of two firings came first, so the time at which the alert was accepted is used instead.
     pub newest_start: Time,
     pub ends_at: Time,
     /// When a flush on this node last found that the alert had ended; `None` if none has.
     pub seen_over: Option<Time>,
 }
 
-/// How a receiver was last notified of an alert, relative to the firing that this node has.
+/// What a receiver was last told about an alert. An alert can fire and resolve many times, so this is relative to its
+/// current firing on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotifiedAs {
-    /// The receiver has had no notification of this firing.
+    /// The receiver has had no notification about the alert's current firing.
     Nothing,
     /// The last message listed the alert as firing.
     Firing,
     /// The receiver may believe that the alert fires, but is not up to date. For example, a later message lacked the
     /// alert, or the alert has resolved and fired again since.
     MaybeFiring,
-    /// The last message listed the resolution of an earlier firing.
+    /// The last message listed the alert as resolved, but the alert has fired again since.
     EarlierEnd,
-    /// The receiver was notified of the resolution of this firing, or of a later firing.
+    /// The receiver was told that the alert's current firing has resolved, or was told of a later firing than this node
+    /// knows.
     Over,
 }
 
 impl AlertSnapshot {
-    /// Returns the snapshot of an unmuted alert. Its phase follows from its `endsAt` alone, as if no post was missed.
+    /// Returns a snapshot of `alert` that is not muted. Whether it fires follows from its `endsAt` alone, with no
+    /// allowance for updates that this node may have missed.
     #[must_use]
     pub fn of(alert: &Alert, hash: AlertHash, now: Time) -> Self {
         AlertSnapshot::in_phase(alert, hash, alert.plain_phase(now))
@@ -111,11 +114,11 @@ impl AlertSnapshot {
         firings::began_after(self.accepted_at, self.newest_start, end)
     }
 
-    /// Returns this snapshot as resolved, if `history` has a sender's resolution that this node's copy of the alert has
-    /// missed. Otherwise returns `None`.
+    /// Returns this snapshot changed to resolved, if the notification log's `history` shows that a sender resolved the
+    /// alert and this node missed that. Otherwise returns `None`.
     ///
-    /// Example: this node's last post is from 40, and a peer has notified "resolved at 50". Only a post after 50 would
-    /// show that the alert fires again.
+    /// Example: the alert was last posted to this node at 40 s, and a peer has notified "resolved at 50 s". Only a post
+    /// after 50 s would show that the alert fires again.
     #[must_use]
     #[inline]
     pub fn with_missed_end(&self, history: &History, now: Time) -> Option<AlertSnapshot> {
@@ -140,8 +143,8 @@ impl AlertSnapshot {
         Some(AlertSnapshot { phase: self.phase.after_logged_end()?, ends_at: end, ..*self })
     }
 
-    /// Returns how the alert was last notified, according to `history`. `is_in_last` says whether a request that was
-    /// answered at the given time belongs to the group's last message.
+    /// Returns what the receiver was last told about the alert, according to its `history` in the notification log.
+    /// `is_in_last` says whether a request that was answered at the given time belongs to the group's last message.
     #[inline]
     pub(super) fn notified_as(&self, history: &History, is_in_last: impl Fn(Time) -> bool) -> NotifiedAs {
         match history.last_status() {
@@ -158,7 +161,7 @@ impl AlertSnapshot {
         }
     }
 
-    /// Whether the alert has ended and fired again since `fired` was sent.
+    /// Whether the alert has resolved and fired again since `fired`, the logged notification that listed it as firing.
     #[inline]
     fn is_another_firing(&self, history: &History, fired: &Fired) -> bool {
         // Example: "firing" is sent at 30, the flush at 60 finds the alert resolved, and it fires again at 70.
@@ -177,7 +180,8 @@ impl AlertSnapshot {
         self.end().ends_at <= end.ends_at || !self.began_after(end.ends_at)
     }
 
-    /// Whether this ended firing is older than the one that another node notified in `fired`.
+    /// Whether this resolved alert is out of date: `fired`, another node's logged notification, is about a later firing
+    /// of the same alert.
     fn is_older_than(&self, fired: &Fired) -> bool {
         if fired.node_hash == NodeHash::UNKNOWN {
             return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.requested_at);

@@ -1,10 +1,11 @@
-//! Tracks the firing alerts that a flush has found due for one integration, and that no node has delivered yet. Pure.
+//! Tracks the firing alerts that a flush wanted to send to one integration, and that no node has delivered yet. Pure.
 //!
 //! Alertmanager retries the content of a flush until the next flush. So an alert that fires at the flush at 30 s and
 //! resolves at 40 s is still sent as firing when its receiver recovers at 50 s. Carillon rebuilds the content for each
-//! attempt, and this list keeps such an alert in the message as firing. A firing is given up only after a failure,
-//! never because of a wait for a peer or a rate limit. A firing that is muted meanwhile stays in the list only if the
-//! alert still fires when the mute ends.
+//! attempt, and this list keeps such an alert in the message as firing.
+//!
+//! An alert is given up only after a failure, never because of a wait for a peer or a rate limit. An alert that is
+//! muted meanwhile stays in the list only if it still fires when the mute ends.
 
 use std::sync::Arc;
 
@@ -13,10 +14,11 @@ use tokio::time::Instant;
 use super::snapshot::{AlertSnapshot, Muting};
 use crate::state::nflog::{AlertHash, LogEntry};
 
-/// The undelivered firings of one group at one integration, each with the deadline of its retries.
+/// The firing alerts of one group that no node has delivered to one integration yet, each with the time until which it
+/// is retried.
 #[derive(Debug, Default)]
 pub struct UndeliveredFirings {
-    /// The firings, sorted by the hash of their alert.
+    /// The undelivered firing alerts, sorted by their hash for binary search.
     firings: Vec<Firing>,
     last_answer: FailureKind,
 }
@@ -34,24 +36,26 @@ pub enum FailureKind {
     Refusal { peers_try_until: Instant },
 }
 
-/// One undelivered firing. The struct is kept small, because an alert storm needs one for each alert and integration.
+/// One firing alert that has not been delivered yet. The struct is kept small, because an alert storm needs one for
+/// each alert and integration.
 #[derive(Debug)]
 struct Firing {
     alert: AlertHash,
-    /// When the alert was last notified as firing, as the log had it at the flush, in nanoseconds since 1970. A later
-    /// time in the log shows that some node has delivered this firing.
+    /// The notification log's time of the alert's last "firing" notification, as read when the alert was added here, in
+    /// nanoseconds since 1970. Once the log has a later time, some node has delivered the alert.
     logged: i64,
     retry_state: Arc<RetryState>,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum RetryState {
-    /// The firing is retried until this instant.
+    /// Sending the firing alert is retried until this instant.
     RetriedUntil(Instant),
-    /// Like `RetriedUntil`, but the alert was silenced or inhibited when it was last evaluated.
+    /// The retries are paused, because the alert was silenced or inhibited when it was last evaluated. If they resume,
+    /// they end at this instant.
     Suspended(Instant),
-    /// This node has given the firing up. It counts as never delivered from this instant, by which the peers have tried
-    /// too.
+    /// This node no longer retries the alert. The peers have had time to try it by this instant, and from then on it
+    /// counts as never delivered.
     LostFrom(Instant),
 }
 
@@ -73,8 +77,8 @@ impl Firing {
 }
 
 impl UndeliveredFirings {
-    /// Adds `alerts`, which a flush has found due as firing, to be retried until `until`. Drops the firings that
-    /// `entry` shows as delivered. Returns whether any of `alerts` is new to the list.
+    /// Adds `alerts`, which a flush wants to send as firing, to be retried until `until`. Drops the alerts that the
+    /// notification log's `entry` shows as delivered. Returns whether any of `alerts` is new to the list.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
         let before = self.firings.len();
@@ -119,8 +123,8 @@ impl UndeliveredFirings {
         }
     }
 
-    /// Suspends the firings that are silenced or inhibited in `snapshots`, and resumes those whose mute has ended. A
-    /// firing that ended while it was suspended is dropped instead. Returns whether any was dropped.
+    /// Pauses the retries of the alerts that `snapshots` shows as silenced or inhibited, and resumes them when the mute
+    /// has ended. An alert that resolved while it was muted is dropped instead. Returns whether any was dropped.
     pub fn follow_mutes(&mut self, snapshots: &[AlertSnapshot]) -> bool {
         let mut over = Vec::new();
         for snapshot in snapshots {
@@ -142,22 +146,23 @@ impl UndeliveredFirings {
         !over.is_empty()
     }
 
-    /// Returns the earliest deadline of the firings that are still retried; `None` if there is no such firing.
+    /// Returns the earliest time at which the retries of an undelivered alert run out; `None` if no alert is still
+    /// retried. Alerts that the notification log's `entry` shows as delivered are ignored.
     #[must_use]
     pub fn first_deadline(&self, entry: Option<&LogEntry>) -> Option<Instant> {
         self.firings.iter().filter(|firing| firing.is_undelivered(entry)).filter_map(Firing::retried_until).min()
     }
 
-    /// Whether this node's last request failed with an error. If not, the firings have only been waiting, for a peer or
-    /// for a request that hangs.
+    /// Whether the last attempt to send these alerts got an error, here or on a peer whose retries this node waits for.
+    /// If not, the alerts have only been waiting, for a peer or for a request that hangs.
     #[must_use]
     pub fn got_error(&self) -> bool {
         self.last_answer != FailureKind::None
     }
 
-    /// Records the failure of a request that began at `began` with the alerts `sent`, which must be sorted. Gives up
-    /// the firings whose deadline had passed by then, and after a permanent rejection also those in `sent`. Returns
-    /// whether any firing was given up.
+    /// Records the failure of a request that began at `began` with the alerts `sent`, which must be sorted. Stops
+    /// retrying the alerts whose time for retries had run out by then, and after a permanent rejection also those in
+    /// `sent`. Returns whether it stopped retrying any.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
         let (refused, lost_from) = match answer {
@@ -178,14 +183,15 @@ impl UndeliveredFirings {
         has_ended
     }
 
-    /// Keeps only the undelivered firings that this node has given up. Returns whether there are any.
+    /// Keeps only the alerts that this node no longer retries and that the notification log's `entry` does not show as
+    /// delivered. Returns whether any are left.
     pub fn keep_refused(&mut self, entry: Option<&LogEntry>) -> bool {
         self.firings.retain(|firing| firing.retried_until().is_none() && firing.is_undelivered(entry));
         !self.firings.is_empty()
     }
 
-    /// Removes the firings that this node has given up and that the peers have had time to try. Returns the alerts
-    /// among them that no node has delivered, sorted.
+    /// Removes the alerts that this node no longer retries and that the peers have had time to try. Returns those of
+    /// them that no node has delivered according to the notification log's `entry`, sorted.
     pub fn take_given_up(&mut self, entry: Option<&LogEntry>, now: Instant) -> Vec<AlertHash> {
         let failed =
             self.firings.extract_if(.., |firing| matches!(*firing.retry_state, RetryState::LostFrom(at) if at <= now));

@@ -24,7 +24,7 @@ use crate::{
     state::nflog::LogEntry,
 };
 
-/// The state from which the content for one integration of a group is rebuilt between two flushes.
+/// Rebuilds a group's message to one integration for an attempt that runs between two flushes, such as a retry.
 pub(crate) struct BetweenFlushes<'a> {
     pub target: &'a Target,
     pub state: &'a mut GroupState,
@@ -33,9 +33,10 @@ pub(crate) struct BetweenFlushes<'a> {
 }
 
 impl BetweenFlushes<'_> {
-    /// Builds the message from the group's current state. Once a silence or an inhibition has suspended the retries,
-    /// only what the last flush found due causes a message. The exception is a new firing alert while an alert of the
-    /// group is inhibited.
+    /// Builds the message from the group's current alerts and mutes, which are in `found`.
+    ///
+    /// Once a silence or an inhibition has interrupted the retries, a message is sent only for what the last flush
+    /// wanted to send. The exception is a new firing alert while another alert of the group is inhibited.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
         let has_dropped = self.pending().is_some_and(|pending| pending.undelivered.follow_mutes(&found.snapshots));
         let has_suspended = self.has_suspended(&found);
@@ -58,9 +59,9 @@ impl BetweenFlushes<'_> {
         content
     }
 
-    /// Marks as muted the alerts that have to wait for the next flush: those that the last flush found muted, and those
-    /// that are in `group_wait` because the group has started over. An alert that the receiver has as firing is exempt.
-    /// It pages nobody, and a message without it might close its incident.
+    /// Marks as muted the alerts that a retry must leave to the next flush: those that were muted at the last flush,
+    /// and those that are still in a new `group_wait` of the group. An alert that the receiver already knows as firing
+    /// is exempt. It pages nobody, and a message without it might close its incident.
     fn keep_back(&self, found: &mut Evaluation) {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let has_started_over = self.state.schedule.flushed_at().is_none();
@@ -76,23 +77,24 @@ impl BetweenFlushes<'_> {
         }
     }
 
-    /// Whether a firing, resolution or repeat of the last flush is undelivered, and blocked only by a mute that has
-    /// begun since.
+    /// Whether something that the last flush wanted to send is still undelivered, and is held back only because it was
+    /// muted after that flush. That can be a firing alert, a resolution or a repeat.
     fn has_suspended(&self, found: &Evaluation) -> bool {
         let is_retried = |snapshot: &AlertSnapshot| self.retry_deadline(snapshot).is_some_and(|until| self.now < until);
         self.of_flush(found).any(|(_, snapshot)| snapshot.muting != Muting::None && is_retried(snapshot))
             || self.has_end_or_repeat(found, AlertSnapshot::is_muted)
     }
 
-    /// Whether a firing, resolution or repeat of the last flush is undelivered, and not blocked by a mute.
+    /// Whether something that the last flush wanted to send is still undelivered and is not muted. That can be a firing
+    /// alert, a resolution or a repeat.
     fn has_unmuted(&self, found: &Evaluation) -> bool {
         let may_be_sent = |snapshot: &AlertSnapshot| matches!(snapshot.muting, Muting::None | Muting::Interval);
         found.snapshots.iter().any(|snapshot| may_be_sent(snapshot) && self.retry_deadline(snapshot).is_some())
             || self.has_end_or_repeat(found, |snapshot| !snapshot.is_muted())
     }
 
-    /// Whether a resolution or a repeat of the last flush is still due among the alerts that `is_selected` accepts, if
-    /// their current muting is ignored.
+    /// Whether a resolution or a repeat that the last flush wanted to send is still undelivered. Only alerts that
+    /// `is_selected` accepts are considered, and they are treated as if they were not muted.
     fn has_end_or_repeat(&self, found: &Evaluation, is_selected: fn(&AlertSnapshot) -> bool) -> bool {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let settings = content::dedup_settings(&self.state.route, &self.target.integration);

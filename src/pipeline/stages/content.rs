@@ -32,31 +32,33 @@ use crate::{
 pub(crate) struct Content {
     /// Why the notification has to be sent; `None` if there is nothing to send.
     pub reason: Option<Reason>,
-    /// The silence whose end caused this repeat; `None` if the notification has another cause.
+    /// The silence whose end caused this notification to be repeated; `None` if the notification has another cause.
     pub silence_ended: Option<SilenceId>,
-    /// The first alerts that caused the message. It is filled only if the group is too large for the decision log to
-    /// list all alerts.
+    /// The alerts that caused the message, up to [`ALERTS_MAX`] in the group's order. It is filled only if the group is
+    /// too large for the decision log to list all its alerts.
     pub causes: Vec<AlertHash>,
     pub notification: Notification,
     /// Whether only the notification log is written and nothing is sent, because all alerts are resolved and
     /// `send_resolved` is off.
     pub log_only: bool,
-    /// Whether all alerts that cause the message were posted only to other nodes.
+    /// Whether this node knows all alerts that cause the message only from gossip: Prometheus posted them to other
+    /// nodes.
     pub posted_elsewhere: bool,
-    /// Whether the message lists a firing alert that the receiver already has, and that was loaded from disk and not
-    /// posted since.
+    /// Whether the message lists a firing alert that could be omitted to shorten it: one that the receiver already
+    /// knows, and that nobody has posted since this node loaded it from disk.
     pub has_only_on_disk: bool,
-    /// Whether the message lists an alert as firing that has ended, because its firing is still undelivered.
+    /// Whether the message lists an alert as firing although it has resolved, because the receiver has not yet been
+    /// told that it fired.
     pub has_past_firing: bool,
-    /// Whether the message lacks something that the last flush found due, because that has been muted since.
+    /// Whether alerts were left out of the message because they were muted after the flush that wanted to send them.
     pub has_suspended: bool,
     /// The log entry with which the alerts were compared.
     pub prior_entry: Option<Arc<LogEntry>>,
-    /// Until when resolved alerts are left out, because a request that its node abandoned may still arrive and undo
-    /// their resolution. `None` if they do not have to wait.
+    /// Until when resolved alerts are left out of the message; `None` if they do not have to wait. They wait because a
+    /// request that some node abandoned may still reach the receiver, and show them as firing again.
     pub ends_wait_until: Option<Instant>,
-    /// The latest time at which the first held alert is notified as resolved; `None` if no notified alert is held. An
-    /// expired alert is *held* while an unreachable peer may have a later post of it.
+    /// An expired alert is not notified as resolved while Prometheus may still be posting it to an unreachable peer.
+    /// This is when the first such delay runs out; `None` if no alert that the receiver knows is delayed.
     pub held_until: Option<Time>,
     /// The resolutions in the message, including those that are only logged because `send_resolved` is off.
     pub ends: Vec<End>,
@@ -202,8 +204,8 @@ impl Composer {
 }
 
 impl Content {
-    /// Adds the alerts that the message lists. `omits_ends` leaves out resolved alerts. `omits_only_on_disk` leaves out
-    /// firing alerts that are known only from disk and that the receiver already has.
+    /// Adds the group's alerts to the message. `omits_ends` leaves out resolved alerts. `omits_only_on_disk` leaves out
+    /// firing alerts that the receiver already knows, if nobody has posted them since they were loaded from disk.
     fn fill(
         &mut self,
         state: &GroupState,
@@ -275,7 +277,8 @@ impl Content {
         }
     }
 
-    /// Renders the route's labels over all alerts, and then removes the resolved alerts if `send_resolved` is off.
+    /// Completes the message: renders the route's label templates over all its alerts, and then removes the resolved
+    /// alerts if `send_resolved` is off.
     fn finish(&mut self, route: &RouteInfo, settings: DedupSettings) {
         if !route.route.labels.is_empty() {
             self.notification.route_labels = route_labels(route, &self.notification);
@@ -306,7 +309,7 @@ impl Content {
         self.ends.iter().map(|end| end.alert)
     }
 
-    /// Returns the number of notifications that the log entry had counted before this one.
+    /// Returns how many notifications the notification log had counted for this group and integration before this one.
     pub fn log_count(&self) -> u64 {
         self.prior_entry.as_deref().map_or(0, |entry| entry.log_count)
     }
@@ -332,7 +335,8 @@ impl Content {
     }
 }
 
-/// Returns the latest time at which the first held alert is notified as resolved: see [`Content::held_until`].
+/// Returns when the first delayed resolution has to be sent at the latest; `None` if none is delayed. The resolution of
+/// an expired alert is delayed while Prometheus may still be posting the alert to an unreachable peer.
 fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
     found
         .snapshots

@@ -23,13 +23,15 @@ pub(crate) struct Evaluation {
     pub suppressed: Suppressed,
     /// Names of the time intervals that mute the route.
     pub muted_by: Vec<Arc<str>>,
-    /// The earliest end of a grace period that delays an alert: the alert's own, or that of the source that inhibits
-    /// it. A grace period is the time that a sender gets to post an alert again after this node was down.
+    /// The earliest end of a grace period that delays one of the group's alerts. After this node was down, senders get
+    /// a grace period to post their alerts again. An alert is delayed by its own grace period, or by that of the alert
+    /// that inhibits it.
     pub grace_until: Option<Time>,
 }
 
 /// Runs the inhibit, time and silence stages over the group's alerts at `now`. As in Alertmanager, time intervals are
-/// evaluated at the time of the last flush. An interval that has begun since mutes only the alerts that arrived since.
+/// evaluated at the time of the last flush. An interval that began after that flush mutes only the alerts that arrived
+/// after the flush.
 pub(crate) fn evaluate(state: &mut GroupState, silences: &Silences, post_gaps: &PostGaps, now: Time) -> Evaluation {
     state.members.sort();
     let route = &state.route;

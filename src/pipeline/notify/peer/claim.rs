@@ -7,7 +7,7 @@ use xxhash_rust::xxh64::Xxh64;
 
 use crate::state::nflog::LogKey;
 
-/// The name of a node.
+/// The name that identifies a node among the cluster's members.
 pub type Name = Arc<str>;
 
 /// The hash of a notification log key, which identifies one integration of one group.
@@ -42,18 +42,20 @@ pub enum ClaimPhase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub key: KeyId,
-    /// The sequence number. It rises with each claim that the node sends, also across restarts.
+    /// The sequence number, by which peers discard announcements that arrive out of order. It rises with each
+    /// announcement that the node sends, also across restarts.
     pub seq: u64,
     pub phase: ClaimPhase,
-    /// The number of notifications in the log entry when the attempt began. A higher count in the log releases the
-    /// claim.
+    /// The number of notifications that the notification log's entry had counted when the attempt began. Once the log
+    /// has a higher count, the notification was sent, and this claim no longer blocks other nodes.
     pub log_count: u64,
-    /// The time since the attempt began. It is 0 after a failure, unless the request was cancelled and may still
-    /// arrive.
+    /// The milliseconds since the node's attempt to send began. It is 0 after a failure, unless the request was
+    /// cancelled and may still arrive.
     pub age: u64,
-    /// How long the attempt may take. After a failure, 0 means that even nodes that did not get the post may take over.
+    /// How many milliseconds the node's attempt may take. After a failure, 0 has a special meaning: any peer may take
+    /// the notification over, even one that knows the alerts only from gossip.
     pub limit: u64,
-    /// After a failure, the time until other nodes may try.
+    /// The milliseconds until other nodes may try to send the notification, after this node's attempt has failed.
     pub retry_in: u64,
     /// How often the node has failed and left the next attempt to the other nodes.
     pub hand_overs: u32,
@@ -67,24 +69,25 @@ pub struct Roster {
     pub me: Name,
     /// The reachable nodes, this one included.
     pub live: Vec<Name>,
-    /// The reachable nodes whose gossip has settled, and this node. A node that is starting has no position, and delays
-    /// no other.
+    /// The reachable nodes whose gossip has settled, and always this node. Only these have a position in the order of
+    /// sending, so a node that is still starting delays no other.
     pub ready: Vec<Name>,
-    /// The wait for each node that comes before this one.
+    /// How long this node waits before it sends, for each node that has an earlier position.
     pub step: Duration,
     /// `--cluster.peer-timeout`: how long a node retries after error responses before it lets its peers try.
     pub peer_timeout: Duration,
 }
 
-/// A claim that is passed on for a third node: the node's name, its claim, and the milliseconds since the claim was
-/// received.
+/// Another node's announcement of its attempt to send, passed on second-hand: that node's name, its announcement, and
+/// the milliseconds since the relaying node received it.
 pub type RelayedClaim = (String, Claim, u64);
 
 /// The answer to a peer that has asked for permission to send a notification.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Reply {
     pub yes: bool,
-    /// The answering node's own claim for the key; `None` if it has none.
+    /// The answering node's announcement of its own attempt to send the same notification; `None` if it has no such
+    /// attempt.
     pub own: Option<Claim>,
     pub others: Vec<RelayedClaim>,
 }

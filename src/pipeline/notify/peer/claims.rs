@@ -32,32 +32,37 @@ pub use super::claim::{Claim, ClaimPhase, KeyId, Name, RelayedClaim, Reply, Rost
 /// The number of consecutive failures after which a node lets a peer try, in case only its own path to the receiver is
 /// broken.
 const REFUSALS_MAX: u32 = 3;
-/// How long a waiting delivery is remembered after its wait has ended. If it has not asked again by then, it is assumed
-/// to be gone.
+/// How long this node remembers that one of its notifications waits for the peers, after that wait has ended. If no new
+/// attempt has come by then, the notification is assumed to be gone.
 const WAITING_KEPT: Duration = Duration::from_secs(120);
-/// The maximum number of keys that are tracked. Beyond it, peers' claims for new keys are ignored.
+/// The maximum number of notification log keys for which the nodes' attempts to send are tracked. Beyond it, peers'
+/// announcements for further keys are ignored.
 pub(super) const KEYS_MAX: usize = 200_000;
 
-/// The state of the claim protocol: this node's and the peers' claims for all keys.
+/// Tracks which node is sending which notification, so that only one does. For each key of the notification log it
+/// stores the nodes' *claims*: their announcements that they want to send, are sending, or have failed.
 #[derive(Debug, Default)]
 pub struct Claims {
     keys: HashMap<KeyId, KeyState>,
     seq: u64,
-    /// The number of own claims in [`ClaimPhase::Sending`].
+    /// The number of notifications that this node is sending right now ([`ClaimPhase::Sending`]).
     sending: usize,
-    /// How often a new key was ignored because of `KEYS_MAX`, since the last [`Claims::take_ignored`].
+    /// How often a notification log key was not tracked because `KEYS_MAX` was reached, since the last
+    /// [`Claims::take_ignored`].
     ignored: u64,
 }
 
 impl Claims {
-    /// Creates an empty state. `first_seq` must be above every sequence number that this node has ever used.
+    /// Creates a state in which no node is sending. This node's announcements are numbered upwards from `first_seq`,
+    /// which must be above every number that it has used before, also before a restart.
     #[must_use]
     pub fn new(first_seq: u64) -> Self {
         Claims { keys: HashMap::new(), seq: first_seq, sending: 0, ignored: 0 }
     }
 
-    /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`. If
-    /// there is a delay, remembers `key` so that its delivery can be woken early.
+    /// Returns how long the notification for `key` has to wait: for peers that are about to send or are sending it, and
+    /// for this node's position, counted from `base`. If it has to wait, remembers `key` so that the wait can be ended
+    /// early.
     pub fn peer_waits(
         &mut self,
         key: &LogKey,
@@ -90,8 +95,8 @@ impl Claims {
         PeerWaits { claim_until, turn }
     }
 
-    /// Records that this node begins to ask its peers for permission to send. Returns the claim to send with the
-    /// question.
+    /// Records that this node begins to ask its peers for permission to send the notification for `key`. Returns the
+    /// announcement to send to them. `limit` is how long the peers should wait for this node's request to the receiver.
     pub fn ask(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) -> Claim {
         let state = self.keys.entry(key).or_default();
         // An earlier cancelled request is not part of this attempt.
@@ -103,8 +108,8 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
-    /// Applies `step` to this node's claim for `key`. Returns whether the step is allowed, and the claim to broadcast,
-    /// if any.
+    /// Records that this node's attempt to send for `key` has reached `step`. Returns whether the step is allowed, and
+    /// the announcement to broadcast to the peers, if one is needed.
     pub fn step(&mut self, key: KeyId, step: Step, roster: &Roster, now: Instant) -> (bool, Option<Claim>) {
         let claim = match step {
             Step::Begin { log_count } => return (self.begin(key, log_count, roster, now), None),
@@ -124,8 +129,8 @@ impl Claims {
         (true, claim)
     }
 
-    /// Returns what the peers have announced about their attempts for `key`. The fields about Alertmanagers keep their
-    /// defaults, because Alertmanagers make no claims.
+    /// Returns what the peers have announced about their attempts to send the notification for `key`. The result's
+    /// fields about Alertmanagers keep their defaults, because Alertmanagers announce nothing.
     #[must_use]
     pub fn peer_attempts(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> PeerAttempts {
         PeerAttempts {
@@ -138,10 +143,11 @@ impl Claims {
         }
     }
 
-    /// Returns whether this node may send, now that the peers have answered. If so, changes its claim to sending.
+    /// Returns whether this node may send the notification for `key`, now that the peers have answered its request for
+    /// permission. If so, records that it is sending.
     ///
-    /// The node may not send if the log has advanced since it asked. Peers with the newer entry consider the question
-    /// closed, and may have given permission to another node since.
+    /// It may not if `log_count` shows that a notification was logged since it asked. Peers with the newer log entry
+    /// consider the request obsolete, and may have given permission to another node.
     pub(super) fn begin(&mut self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> bool {
         let Some(state) = self.keys.get_mut(&key) else { return false };
         let is_claimed = state.valid_until(log_count, roster, now).is_some();
@@ -158,7 +164,8 @@ impl Claims {
         true
     }
 
-    /// Records that this node sends without the peers' consent. They learn of it when the claim is next renewed.
+    /// Records that this node sends the notification for `key` without the peers' permission. They learn of it from the
+    /// next periodic broadcast of this node's requests in flight.
     pub(super) fn force(&mut self, key: KeyId, log_count: u64, limit: Duration, now: Instant) {
         let failing = self.take_own(key).and_then(|own| own.failing).map(|failed| Failed { given_up: false, ..failed });
         let own = OwnClaim { phase: ClaimPhase::Sending, started: now, log_count, limit, yielded: false, failing };
@@ -167,7 +174,8 @@ impl Claims {
         self.sending += 1;
     }
 
-    /// Returns when the last valid claim of a sending peer expires; `None` if no peer is sending.
+    /// Returns until when some peer counts as sending the notification for `key`, unless it renews its announcement;
+    /// `None` if no peer is sending.
     #[must_use]
     pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
         let sending = self.keys.get(&key)?.peer_claims.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
@@ -179,28 +187,29 @@ impl Claims {
         self.keys.get(&key).map_or(0, |state| state.hand_overs(log_count, roster))
     }
 
-    /// Whether this node has failed to deliver the notification that is due for `key`.
+    /// Whether this node has failed to deliver the notification that is still outstanding for `key`.
     #[must_use]
     pub fn has_failed(&self, key: KeyId) -> bool {
         self.keys.get(&key).and_then(|state| state.own.as_ref()).is_some_and(|own| own.failing.is_some())
     }
 
-    /// Returns the longest timeout that a peer has announced after a failure; `None` if no peer has failed.
+    /// Returns the longest request timeout that a peer has announced for its retry of the notification for `key`;
+    /// `None` if no peer has failed.
     pub(super) fn limit(&self, key: KeyId) -> Option<Duration> {
         let failing = self.keys.get(&key)?.peer_claims.iter().filter(|remote| remote.phase == ClaimPhase::Failing);
         failing.map(|remote| remote.limit).max()
     }
 
-    /// Raises the total timeout of this node's running attempt to `limit`. Peers learn of it when the claim is next
-    /// renewed.
+    /// Raises the total timeout of this node's running attempt for `key` to `limit`. The peers learn of it from the
+    /// next periodic broadcast of this node's requests in flight.
     pub(super) fn extend(&mut self, key: KeyId, limit: Duration) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.limit = own.limit.max(limit);
         }
     }
 
-    /// Drops this node's claim, because the notification was sent or is no longer due. With `announce`, returns the
-    /// claim that tells the peers so, if they knew of the dropped one.
+    /// Forgets this node's attempt for `key`, because the notification was sent or is no longer needed. Returns a
+    /// withdrawal to broadcast, if `announce` is set and the attempt was blocking the peers.
     pub(super) fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
         if let Some(state) = self.keys.get_mut(&key) {
             state.waiting = None;
@@ -218,8 +227,9 @@ impl Claims {
         Some(self.next_claim(key, &released, now))
     }
 
-    /// Withdraws this node's claim for now, but remembers its failures and the waiting delivery. Returns the claim to
-    /// broadcast, if the peers knew of the withdrawn one.
+    /// Withdraws this node's attempt for `key` for now, so that a peer may send. Earlier failures are remembered, and
+    /// so is a local notification that waits for the peers. Returns the withdrawal to broadcast, if the attempt was
+    /// blocking the peers.
     pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was_announced = own_is_announced(own.phase);
@@ -234,10 +244,11 @@ impl Claims {
         if was_announced { Some(self.next_claim(key, &own, now)) } else { None }
     }
 
-    /// Records a failed or cancelled attempt. Returns the claim to broadcast.
+    /// Records that this node's attempt to send for `key` has failed or was cancelled, and decides which node tries
+    /// next. Returns the announcement to broadcast.
     ///
     /// A node that got an error response retries by itself at first. Then each peer tries once, since only this node's
-    /// path may be broken. When all have failed, they take turns with one shared backoff.
+    /// network path may be broken. When all have failed, they take turns with one shared backoff.
     pub(super) fn fail(&mut self, key: KeyId, failing: Failing, roster: &Roster, now: Instant) -> Claim {
         let own = self.take_own(key);
         let began = own.as_ref().map_or(now, |own| own.started);
@@ -311,7 +322,8 @@ impl Claims {
         }
     }
 
-    /// Answers the node `asker`, which asks for permission to send with `claim`.
+    /// Answers the peer `asker`, which asks for permission to send the notification that `claim` identifies. The reply
+    /// says yes or no, and lists the attempts that this node knows of for that notification.
     pub fn answer(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Reply {
         let has_rivals = !self.rivals(asker, claim, log_count, roster, now).is_empty();
         let Some(state) = self.keys.get_mut(&claim.key) else {
@@ -347,9 +359,11 @@ impl Claims {
         Reply { yes, own, others }
     }
 
-    /// Records `claim`, and returns the nodes to which the question of `asker` has to be forwarded before it is
-    /// answered. These nodes come later in the order, and got a "yes" from this node. The asker may be unable to reach
-    /// them, and each is either sending by now or has to yield.
+    /// Records `claim`, with which `asker` asks for permission to send, and returns its rivals: nodes that come after
+    /// `asker` in the order of sending, but already have this node's permission.
+    ///
+    /// The request has to be forwarded to them before it is answered, because `asker` may be unable to reach them. Each
+    /// rival is either sending by now or has to give way.
     pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         self.receive(asker, claim, Duration::ZERO, now);
         let theirs = Rank::new(claim.incumbent, claim.hand_overs, asker);
@@ -366,7 +380,8 @@ impl Claims {
         state.peer_claims.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// Records that `holder` has answered a forwarded question. `own` is the claim in its answer.
+    /// Records the answer of the peer `holder`, to which this node has forwarded another node's request for permission
+    /// to send. `own` is what `holder` says about its own attempt for `key`.
     pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
             self.receive(holder, claim, Duration::ZERO, now);
@@ -379,23 +394,24 @@ impl Claims {
         }
     }
 
-    /// Records that a peer has answered this node's question about `key` with "no", which makes this node wait briefly.
+    /// Records that a peer has denied this node permission to send the notification for `key`. This node then waits
+    /// briefly before it asks again.
     pub fn refused(&mut self, key: KeyId, now: Instant) {
         if let Some(state) = self.keys.get_mut(&key) {
             state.refused_until = Some(now + WAIT_AFTER_NO);
         }
     }
 
-    /// Invalidates this node's question if it began before `woke_at`, the end of a pause of this process. The answers
-    /// are stale in that case.
+    /// Discards the peers' answers to this node's request for permission to send, if it asked before `woke_at`. That is
+    /// when this process resumed after a pause, so the answers are stale.
     pub fn invalidate_question(&mut self, key: KeyId, woke_at: Instant) {
         if let Some(own) = self.keys.get_mut(&key).and_then(|state| state.own.as_mut()) {
             own.yielded |= own.started < woke_at;
         }
     }
 
-    /// Stores a claim that `holder` sent `age` ago. Returns the key of a waiting local delivery, if the claim unblocks
-    /// one.
+    /// Stores `claim`, in which the peer `holder` announced the state of its attempt to send, `age` ago. If the peer
+    /// has withdrawn or failed and a local notification was waiting for the peers, returns that notification's key.
     pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
@@ -436,13 +452,13 @@ impl Claims {
         is_full
     }
 
-    /// Returns how often a new key was ignored since the last call, because the maximum number of keys was reached.
+    /// Returns how often a notification log key was not tracked because `KEYS_MAX` was reached, and resets that count.
     pub fn take_ignored(&mut self) -> u64 {
         std::mem::take(&mut self.ignored)
     }
 
-    /// Records that the peer `holder` has stopped or is unreachable. Its requests in flight become orphans, which may
-    /// still reach the receiver.
+    /// Records that the peer `holder` has stopped or is unreachable. The requests that it had in flight are remembered
+    /// as orphaned, because they may still reach the receiver.
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.peer_claims.iter().find(|remote| remote.holder == *holder && remote.is_open());
@@ -452,7 +468,8 @@ impl Claims {
         }
     }
 
-    /// Stores a claim of `holder` that a third node has relayed. `holder` may be an earlier process of this node.
+    /// Stores `claim`, the announcement of an attempt to send by the node `holder`, which a third node has passed on.
+    /// `holder` may equal `me`, this node's name, if the attempt was made before this node restarted.
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
             // Older Carillon versions also relay questions as orphans, although no request may have followed them.
@@ -466,9 +483,9 @@ impl Claims {
         }
     }
 
-    /// Updates the claims for `key` after its log entry has changed. `wrote(node, began)` says whether the entry has
-    /// the notification of the attempt that `node` began at `began`. Other nodes that are sending keep their claims,
-    /// because two nodes may both have begun during a partition.
+    /// Records which nodes' attempts to send for `key` have succeeded, after the notification log's entry has changed.
+    /// `wrote(node, began)` says whether the entry has the notification of the attempt that `node` began at `began`.
+    /// Other nodes that are sending still count as sending, because two nodes may both have begun during a partition.
     pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
 
@@ -485,8 +502,8 @@ impl Claims {
         state.orphans.release(wrote);
     }
 
-    /// Returns until when an orphaned or overdue request of another process may still reach the receiver; `None` if
-    /// there is no such request.
+    /// Returns until when another process's request for `key` may still reach the receiver, although that request was
+    /// abandoned or is overdue. `None` if there is no such request.
     #[must_use]
     pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;
@@ -499,7 +516,8 @@ impl Claims {
         renewed.filter(|until| now < *until).chain(state.orphans.until(now)).max()
     }
 
-    /// Takes the keys of all waiting deliveries, to wake them after a change of membership.
+    /// Removes and returns the keys of all local notifications that wait for the peers. The caller wakes them after the
+    /// cluster's membership has changed.
     pub fn waiting(&mut self) -> Vec<LogKey> {
         self.keys.values_mut().filter_map(|state| state.waiting.take()).collect()
     }
@@ -516,7 +534,8 @@ impl Claims {
         state.peer_claims.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// Returns the peer whose claim for `key` is valid the longest, and the claim's phase. It is only for display.
+    /// Returns the peer that has announced that it wants to send or is sending for `key`, and which of the two it does.
+    /// Of several peers, it is the one whose announcement expires last. It is only for display.
     #[must_use]
     pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, ClaimPhase)> {
         let valid = |remote: &PeerClaim| {
@@ -527,7 +546,8 @@ impl Claims {
         Some((holder, phase))
     }
 
-    /// Returns the settled nodes in the order in which they may send for `key`. It is only for display.
+    /// Returns the nodes whose gossip has settled, in the order in which they may send the notification for `key`. It
+    /// is only for display.
     #[must_use]
     pub fn order(&self, key: KeyId, log_count: u64, roster: &Roster) -> Vec<Name> {
         let mut names = roster.ready.clone();
@@ -542,7 +562,8 @@ impl Claims {
         self.sending > 0
     }
 
-    /// Returns a fresh claim for each of this node's requests in flight, to be broadcast before the last one expires.
+    /// Returns a fresh "still sending" announcement for each of this node's requests in flight. The caller has to
+    /// broadcast them before the previous announcements expire on the peers.
     pub fn renewals(&mut self, now: Instant) -> Vec<Claim> {
         if self.sending == 0 {
             return Vec::new();
@@ -555,7 +576,8 @@ impl Claims {
         own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
     }
 
-    /// Drops expired claims and idle keys.
+    /// Frees memory: drops the nodes' expired announcements of attempts to send, and the notification log keys for
+    /// which nothing is left to track.
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, state| {
             state.peer_claims.retain(|remote| remote.is_needed(now));
@@ -587,7 +609,8 @@ impl Claims {
     }
 }
 
-/// Whether a claim of this node in `phase` blocks the peers, so that its withdrawal has to be broadcast.
+/// Whether this node's attempt keeps the peers from sending while it is in `phase`. If so, they have to be told when
+/// the attempt is withdrawn.
 fn own_is_announced(phase: ClaimPhase) -> bool {
     matches!(phase, ClaimPhase::Asking | ClaimPhase::Sending)
 }

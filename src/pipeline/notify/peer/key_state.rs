@@ -14,20 +14,22 @@ use crate::{
     state::nflog::LogKey,
 };
 
-/// The state of this node's own attempt for one key, from which its claims are built.
+/// The state of this node's own attempt to send the notification for one notification log key. This node's
+/// announcements to its peers are built from it.
 #[derive(Clone, Debug)]
 pub struct OwnClaim {
     pub phase: ClaimPhase,
     pub started: Instant,
     pub log_count: u64,
     pub limit: Duration,
-    /// Whether the answers to this node's question no longer count: a peer with an earlier position has asked
-    /// meanwhile, or this process was paused.
+    /// Whether the peers' answers to this node's request for permission to send no longer count. That is so if a peer
+    /// with an earlier position has asked meanwhile, or if this process was paused.
     pub yielded: bool,
     pub failing: Option<Failed>,
 }
 
-/// This node's record of its failed attempts for one key.
+/// This node's failures to send one notification, from which it follows when the next attempt is made, and by which
+/// node.
 #[derive(Clone, Copy, Debug)]
 pub struct Failed {
     pub retry_at: Instant,
@@ -37,23 +39,24 @@ pub struct Failed {
     pub given_up: bool,
     /// Whether peers may try at once, without waiting for `retry_at`.
     pub is_next_free: bool,
-    /// Whether even peers that did not get the post may take over. They may if this node did not get the post either,
-    /// or does not retry before the next flush.
+    /// Whether any peer may take the notification over, even one that knows the alerts only from gossip. That is so if
+    /// this node knows them only from gossip too, or does not retry before the next flush.
     pub is_open_to_all: bool,
-    /// The number of consecutive failures.
+    /// The number of this node's consecutive failures to send the notification.
     pub refusals: u32,
-    /// When the first of those failed attempts began.
+    /// When the first of this node's consecutive failed attempts began.
     pub since: Instant,
 }
 
-/// A peer's claim, with its times converted to this node's monotonic clock.
+/// What a peer has last announced about its attempt to send one notification, with the times converted to this node's
+/// monotonic clock.
 #[derive(Clone, Debug)]
 pub struct PeerClaim {
     pub holder: Name,
     pub seq: u64,
     pub phase: ClaimPhase,
     pub log_count: u64,
-    /// When the claim was last received, by this node or by the node that relayed it.
+    /// When the peer's announcement was last received, by this node or by the node that relayed it.
     pub at: Instant,
     pub started: Instant,
     pub limit: Duration,
@@ -62,24 +65,25 @@ pub struct PeerClaim {
     pub incumbent: bool,
     /// Whether this node gave the peer permission to send, and does not know yet whether the peer went on to send.
     pub agreed: bool,
-    /// Whether the log has the notification of this attempt.
+    /// Whether the notification log shows that this attempt of the peer has succeeded.
     pub is_logged: bool,
-    /// The log entry's count after other nodes' notifications that were logged during this attempt. Those do not
-    /// release the claim.
+    /// The notification log entry's count of notifications, after other nodes logged theirs while this peer was
+    /// sending. Counts up to this value do not mean that this peer's attempt is over.
     pub concurrent_count: u64,
 }
 
-/// Everything that the claim protocol knows about one key.
+/// What this node knows about all nodes' attempts to send the notification for one notification log key.
 #[derive(Debug, Default)]
 pub struct KeyState {
     pub own: Option<OwnClaim>,
     pub peer_claims: Vec<PeerClaim>,
     pub orphans: Orphans,
-    /// Until when this node waits because a peer has answered its question with "no".
+    /// Until when this node waits because a peer has denied it permission to send.
     pub refused_until: Option<Instant>,
-    /// The key of a local delivery that waits for the peers, and has to be woken when a peer withdraws or fails.
+    /// The log key of this node's notification, while that notification waits for the peers. It is kept so that the
+    /// wait can be ended when a peer withdraws or fails.
     pub waiting: Option<LogKey>,
-    /// When the wait of the `waiting` delivery ends if nothing wakes it.
+    /// When this node's notification stops waiting for the peers, unless it is woken earlier.
     pub waits_until: Option<Instant>,
 }
 
@@ -99,14 +103,15 @@ impl<'a> Rank<'a> {
         Rank { incumbent: Reverse(incumbent), hand_overs, name }
     }
 
-    /// Returns the rank of a node that has not failed. Such nodes are ordered by name alone.
+    /// Returns the place in the order of sending for a node that has not failed. Such nodes are ordered by name alone.
     pub fn without_failures(name: &'a str) -> Self {
         Rank { incumbent: Reverse(false), hand_overs: 0, name }
     }
 }
 
 impl PeerClaim {
-    /// Converts `claim`, which `holder` sent `age` before `now`, to local time.
+    /// Builds the local record of `claim`, the announcement of an attempt that the peer `holder` sent `age` before
+    /// `now`. Its relative times become instants on this node's clock.
     pub fn received(holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Self {
         let at = now.checked_sub(age).unwrap_or(now);
         PeerClaim {
@@ -126,8 +131,8 @@ impl PeerClaim {
         }
     }
 
-    /// Returns this newly received claim, with the local knowledge that carries over from `before`, the previous claim
-    /// of the same peer.
+    /// Merges this newly received announcement of a peer with `before`, the previous one of the same peer. It keeps
+    /// what only this node knows, such as whether it gave the peer permission to send.
     pub fn succeeding(self, before: &PeerClaim) -> Self {
         // A retry time in the past is sent as 0. Receiving it again must not move it, or the delays that count from it
         // would never end.
@@ -153,7 +158,8 @@ impl PeerClaim {
         matches!(self.phase, ClaimPhase::Asking | ClaimPhase::Sending)
     }
 
-    /// Whether the claim is obsolete, because the log entry with `log_count` has a newer notification.
+    /// Whether the peer's announcement is obsolete, because a newer notification has been logged. `log_count` is the
+    /// number of notifications that the local log entry has counted.
     pub fn is_released(&self, log_count: u64) -> bool {
         log_count > self.log_count.max(self.concurrent_count)
     }
@@ -167,15 +173,17 @@ impl PeerClaim {
         self.started + self.limit + CLAIM_OVERDUE
     }
 
-    /// Returns when the claim expires unless it is renewed; `None` if it does not block other nodes at `now`.
+    /// Returns until when the peer's announcement keeps other nodes from sending, unless it is renewed; `None` if it
+    /// does not do so at `now`.
     pub fn valid_until(&self, log_count: u64, now: Instant) -> Option<Instant> {
         let expires = (self.at + CLAIM_AGE_MAX).min(self.overdue_at());
         let is_valid = self.is_active() && !self.is_released(log_count) && now < expires;
         is_valid.then_some(expires)
     }
 
-    /// Returns the claim in the form in which it is relayed to other nodes. Its `log_count` includes concurrent
-    /// notifications, or a node that has those in its log would consider the claim released.
+    /// Converts the peer's announcement back to its wire format, to relay it to other nodes. Its `log_count` includes
+    /// notifications that others logged during the attempt. Otherwise a node that has those in its log would think that
+    /// the attempt is over.
     pub fn claim(&self, key: KeyId) -> Claim {
         Claim {
             key,
@@ -219,7 +227,8 @@ impl KeyState {
         claim.max(self.refused_until.filter(|until| *until > now))
     }
 
-    /// Returns the claims of the reachable peers that have failed to deliver the notification that is still due.
+    /// Returns the announcements of the reachable peers that have failed to send the notification. Failures from before
+    /// the last logged notification are left out.
     pub fn failing(&self, log_count: u64, roster: &Roster) -> impl Iterator<Item = &PeerClaim> {
         self.peer_claims.iter().filter(move |remote| {
             remote.phase == ClaimPhase::Failing
@@ -228,7 +237,8 @@ impl KeyState {
         })
     }
 
-    /// Returns until when a live peer that got the post can be expected to retry; `None` if no such peer is retrying.
+    /// Returns until when a reachable peer can be expected to retry the notification; `None` if none is retrying. Only
+    /// peers to which Prometheus posted the alerts count.
     pub fn retried_until(&self, log_count: u64, roster: &Roster, now: Instant) -> Option<Instant> {
         let retrying = self.failing(log_count, roster).filter(|remote| !remote.limit.is_zero());
         retrying.map(|remote| remote.retry_at + RETRIES_WITHIN).max().filter(|until| now < *until)
@@ -238,15 +248,16 @@ impl KeyState {
         self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
-    /// Whether some settled peer has not yet failed and handed the notification over.
+    /// Whether some peer has yet to try this notification: its gossip has settled, and it has not reported that it
+    /// failed and leaves the next attempt to the others.
     pub fn has_untried(&self, log_count: u64, roster: &Roster) -> bool {
         let has_tried =
             |name: &Name| self.failing(log_count, roster).any(|remote| remote.holder == *name && remote.hand_overs > 0);
         roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
     }
 
-    /// Returns the instant from which the nodes' turns count. That is `base`, or the latest retry time of any reachable
-    /// node that has failed, if that is later.
+    /// Returns the instant from which each node counts the wait for its position. That is `base`, or the latest retry
+    /// time of any reachable node that has failed, if that is later.
     pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
         self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)
@@ -269,7 +280,8 @@ pub fn rank_of(failing: Option<Failed>, me: &str) -> Rank<'_> {
     }
 }
 
-/// Returns how long this node waits for its turn: one `roster.step` for each settled node with a lower `rank`.
+/// Returns how long this node waits before it may send: one `roster.step` for each node that comes before it. `rank`
+/// maps a node's name to its place in the order. Only nodes whose gossip has settled count.
 pub fn turn_of<'a>(roster: &'a Roster, rank: impl Fn(&'a str) -> Rank<'a>) -> Duration {
     let mine = rank(&roster.me);
     let before = roster.ready.iter().filter(|name| ***name != *roster.me && rank(name) < mine).count();

@@ -48,40 +48,42 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// Returns what the peers have announced about their attempts for `key`.
     fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts;
 
-    /// Returns how long peers' claims and this node's position delay a notification whose turns count from `base`.
-    /// `delay` is an extra wait for Alertmanagers, which applies only to the first attempt. A delayed delivery is woken
-    /// early if a peer gives up its claim.
+    /// Returns how long the notification for `key` has to wait: for peers that are about to send or are sending it, and
+    /// for this node's position, counted from `base`. The wait is ended early if a peer withdraws. `delay` is an extra
+    /// wait for Alertmanagers in the cluster, which applies only to the first attempt.
     fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits;
 
-    /// Asks all peers for permission to send. Completes when all have answered or timed out, and the records in their
-    /// answers are merged.
+    /// Asks all peers for permission to send a notification. Completes when all have answered or timed out, and the
+    /// newer state that came with their answers has been merged into this node's.
     fn ask(&self, question: Question) -> BoxFuture<'_, Answered>;
 
-    /// Reports a step of this node's attempt for `key`. Returns `false` only if the step is [`Step::Begin`] and this
-    /// node did not get the claim.
+    /// Reports a step of this node's attempt to send the notification for `key`. Returns `false` only if the step is
+    /// [`Step::Begin`] and this node did not get permission to send.
     fn step(&self, key: &LogKey, step: Step) -> bool;
 
-    /// Returns the order in which the nodes may send for `key`, and the peer with a valid claim.
+    /// Returns the order in which the nodes may send the notification for `key`, and the peer, if any, that has
+    /// announced that it is about to send or is sending.
     fn order(&self, key: &LogKey, log_count: u64) -> Order;
 
     fn members(&self) -> PeerNames;
 
-    /// Fetches the groups' schedules from a peer that has this node's configuration. Empty if no such peer answers.
+    /// Fetches the flush schedules of all groups from a peer that has the same configuration as this node. Empty if no
+    /// such peer answers.
     fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
         Box::pin(async { Vec::new() })
     }
 }
 
-/// A group's state on a peer, as far as the notification log does not show it. A node that was down or paused adopts
-/// it.
+/// A peer's state of one aggregation group that the notification log does not show, such as its flush schedule. A node
+/// that was down or paused adopts this state to catch up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PeerGroup {
-    /// The route's index and the fingerprint of the group's labels.
+    /// Identifies the group by its route's index in the routing tree and the fingerprint of its group labels.
     pub id: (u32, u64),
     pub times: FlushTimes,
     /// Whether the peer is still delivering a notification of the group.
     pub is_sending: bool,
-    /// The group's alerts that have ended, or that a flush has found ended before.
+    /// The peer's state of each alert in the group that is resolved now, or that an earlier flush found resolved.
     pub ends: Vec<PeerEnd>,
 }
 
@@ -98,11 +100,13 @@ pub struct FlushTimes {
     pub flushed_at: Option<Time>,
 }
 
-/// What a peer's group remembers of an alert that has ended.
+/// What a peer's aggregation group remembers about one resolved alert. It is sent to a node that catches up after it
+/// was down or paused.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct PeerEnd {
     pub alert: u64,
-    /// Whether the alert no longer keeps its group's timer running, because its resolution is muted or delayed.
+    /// Whether Alertmanager would have dropped this resolved alert from the group by now. It stays only because the
+    /// notification of its resolution is muted or delayed, for example.
     pub is_idle: bool,
     /// When a flush last found that the alert had ended; `None` if none has.
     #[serde(with = "ts_nanoseconds_option")]
@@ -112,40 +116,45 @@ pub struct PeerEnd {
 /// What the peers have announced about their attempts to send one notification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerAttempts {
-    /// Until when another process's report of a request in flight is valid; `None` if there is no valid report.
+    /// Until when another process counts as sending this notification, going by its last announcement; `None` if none
+    /// counts as sending.
     pub in_flight_until: Option<Instant>,
-    /// Until when resolutions are delayed because a request that its node abandoned may still arrive; `None` if there
-    /// is no such request. If it arrived after a resolution, the receiver would be left with "firing".
+    /// Until when resolved alerts must not be sent, because a request that some node abandoned may still reach the
+    /// receiver. If it arrived after the resolution, the receiver would be left with "firing". `None` if there is no
+    /// such request.
     pub ends_wait_until: Option<Instant>,
-    /// The longest timeout for the next attempt that a peer has announced after a failure; `None` if no peer has
-    /// failed.
+    /// The longest request timeout that a failed peer has announced for its retry; `None` if no peer has failed.
     pub limit: Option<Duration>,
     /// A lower bound of how often peers have failed to deliver this notification.
     pub failures: u32,
-    /// Until when a live peer that got the alerts from their sender can be expected to retry; `None` if no such peer is
-    /// retrying.
+    /// Until when a reachable peer can be expected to retry the notification; `None` if none is retrying. Only peers to
+    /// which Prometheus posted the alerts count.
     pub retried_until: Option<Instant>,
     /// Whether live Alertmanagers have been notifying this group, and so send first (docs/developing/mixed-cluster.md).
     pub follows_alertmanagers: bool,
-    /// How much longer this node waits because of the Alertmanagers that currently come before it.
+    /// How much longer this node waits before it sends, because Alertmanagers currently have earlier positions in the
+    /// cluster.
     pub delay: Duration,
 }
 
-/// A step of this node's attempt, which changes its claim.
+/// A step of this node's attempt to send a notification. Each step changes what this node announces to its peers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The peers have answered, and this node wants to send. If that is allowed, its claim goes from asking to sending.
+    /// The peers have answered this node's request for permission, and it now wants to start sending. This step can be
+    /// denied.
     Begin { log_count: u64 },
-    /// This node sends without the peers' consent, and claims the key for a request that may take `limit`.
+    /// This node sends without the peers' permission. They are to keep from sending while the request runs, for up to
+    /// `limit`.
     Force { log_count: u64, limit: Duration },
     /// The request in flight may take this long in total, so the peers have to keep waiting.
     Extend(Duration),
-    /// The attempt has ended. For [`AttemptEnd::Notified`] the log entry must have been written already, because the
-    /// entry is what releases the claim on the peers.
+    /// The attempt has ended. For [`AttemptEnd::Notified`] the notification log must have been written already, because
+    /// the peers learn of the success only from the gossiped log entry.
     End(AttemptEnd),
 }
 
-/// The order in which the nodes may send for one key, and the peer with a valid claim. Empty without a cluster.
+/// The order in which the nodes may send one notification, and the peer, if any, that has announced that it is about to
+/// send or is sending. Empty without a cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Order {
     pub nodes: Vec<claims::Name>,
@@ -155,16 +164,19 @@ pub struct Order {
 #[derive(Clone, Debug, Default)]
 pub struct PeerNames {
     pub known: Vec<claims::Name>,
-    /// The peers that are down or missing. They may still get posts of alerts that have expired on this node.
+    /// The peers that are down or missing. Prometheus may still be posting alerts to them that have expired on this
+    /// node.
     pub unreachable: Vec<claims::Name>,
 }
 
 /// How long this node has to wait for its peers before it may ask to send a notification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerWaits {
-    /// When the claim of a peer that is asking or sending expires, unless it is renewed; `None` if no claim is valid.
+    /// Until when this node has to wait for a peer that has announced that it wants to send or is sending. The peer may
+    /// renew its announcement. `None` if no peer is in the way.
     pub claim_until: Option<Instant>,
-    /// The earliest instant at which this node's position allows it to ask.
+    /// The earliest instant at which this node's position in the cluster allows it to ask the peers for permission to
+    /// send.
     pub turn: Instant,
 }
 
@@ -176,11 +188,12 @@ pub struct Position {
     pub peer_timeout: Duration,
     /// The number of live members besides this node.
     pub others: u32,
-    /// The extra wait if this node has the alerts only from peers. It lets each node that got the post have its turn
-    /// first.
+    /// The extra wait before sending if this node knows the alerts only from gossip. It lets the nodes to which
+    /// Prometheus posted the alerts try first.
     pub takeover: Duration,
-    /// How much earlier this node's turn comes if it got the post of a new firing alert, so that it closely follows the
-    /// second node. Behind a load balancer, it may be that no node before it got the post.
+    /// How much this node's wait is shortened if a new firing alert was posted directly to it. It then sends shortly
+    /// after the node in second position would. Behind a load balancer, the nodes before it may not have been sent the
+    /// alert.
     pub head_start: Duration,
     /// The extra wait that lets every live Alertmanager send before this node.
     pub delay_to_go_last: Duration,
@@ -190,13 +203,14 @@ pub struct Position {
 #[derive(Clone, Debug)]
 pub struct Question {
     pub key: LogKey,
-    /// The route's index. With `group`, the fingerprint of the group's labels, it lets a peer with the same
-    /// configuration find the group.
+    /// The index of the group's route in the routing tree. Together with `group`, the fingerprint of the group's
+    /// labels, it lets a peer with the same configuration find the group.
     pub route: usize,
     pub group: Fingerprint,
     pub prior_entry: Option<Arc<LogEntry>>,
     pub alerts: Vec<AlertSummary>,
-    /// The claim's lease: how long the peers should assume that the request is in flight.
+    /// How long the peers should assume that this node's request to the receiver is in flight, once it has permission
+    /// to send.
     pub limit: Duration,
 }
 
@@ -228,7 +242,7 @@ impl SummaryStatus {
     }
 }
 
-/// How an attempt ended.
+/// How this node's attempt to send a notification ended, as it is reported to the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttemptEnd {
     /// The notification was sent, and is in the log.
@@ -247,7 +261,7 @@ pub struct Failing {
     pub hand_over: HandOver,
     /// Whether the failure is permanent, so that this node does not try again before the next flush.
     pub permanent: bool,
-    /// Whether the alerts were posted only to other nodes.
+    /// Whether this node knows the alerts only from gossip, because Prometheus posted them to other nodes.
     pub posted_elsewhere: bool,
     /// Whether the request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
@@ -259,12 +273,13 @@ pub struct Failing {
 /// When another node may try, after this node's attempt has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HandOver {
-    /// After this node has retried a few times. This is for a receiver that answered with a temporary error.
+    /// Peers may try only after this node has retried a few times. This is for a receiver that answered with a
+    /// temporary error.
     AfterRetries,
-    /// At once. This is for a request that was not sent or got no answer.
+    /// A peer may try at once. This is for a request that was not sent or got no answer.
     AtOnce,
-    /// At [`Failing::retry_at`], as the next Alertmanager would. This is for a permanent failure, a refused mail login,
-    /// and a request that is still connecting.
+    /// A peer may try at [`Failing::retry_at`], as the next Alertmanager would. This is for a permanent failure, a
+    /// refused mail login, and a request that is still connecting.
     InTurn,
 }
 
@@ -299,7 +314,7 @@ impl std::ops::Deref for Peer {
     }
 }
 
-/// The [`Neighbours`] of a node without a cluster, which permit everything at once.
+/// The stand-in for the cluster on a node that runs alone. It permits every notification at once.
 #[derive(Debug)]
 struct Alone;
 

@@ -8,10 +8,12 @@ use tokio::time::Instant;
 use super::claim::{Claim, ClaimPhase, KeyId, Name, millis};
 use crate::base::durations::ORPHANED_REQUEST_AGE_MAX;
 
-/// The sequence number that marks a relayed claim as an orphaned request. No real claim has this number.
+/// The sequence number that marks a relayed [`Claim`] as the report of an orphaned request: one that its node abandoned
+/// in flight. No node uses this number for its own announcements.
 const ORPHANED: u64 = 0;
 
-/// The orphaned requests for one notification log key, at most one for each node.
+/// The requests for one notification log key that their nodes abandoned in flight, and that may still reach the
+/// receiver. At most one is kept for each node.
 #[derive(Debug, Default)]
 pub(super) struct Orphans(Vec<Orphan>);
 
@@ -23,7 +25,8 @@ struct Orphan {
 }
 
 impl Orphans {
-    /// Records as orphaned the request that the node `holder` began at `started` with the timeout `limit`.
+    /// Records that the node `holder` has abandoned a request that may still reach the receiver. The request began at
+    /// `started` with the timeout `limit`.
     pub fn adopt(&mut self, holder: &Name, started: Instant, limit: Duration, now: Instant) {
         let until = started + limit.min(ORPHANED_REQUEST_AGE_MAX);
         if until > now {
@@ -36,12 +39,14 @@ impl Orphans {
         self.0.iter().filter(move |orphan| orphan.until > now)
     }
 
-    /// Drops the requests whose notifications are in the log. `is_logged` gets each request's node and start time.
+    /// Forgets the abandoned requests that the notification log shows as delivered. `is_logged` tells that from a
+    /// request's node and start time.
     pub fn release(&mut self, is_logged: impl Fn(&str, Instant) -> bool) {
         self.0.retain(|orphan| !is_logged(&orphan.holder, orphan.started));
     }
 
-    /// Returns the latest time at which an orphaned request may still arrive; `None` if none may.
+    /// Returns the latest time at which a request that its node abandoned may still reach the receiver; `None` if none
+    /// may.
     pub fn until(&self, now: Instant) -> Option<Instant> {
         self.open(now).map(|orphan| orphan.until).max()
     }
@@ -54,7 +59,8 @@ impl Orphans {
         self.0.is_empty()
     }
 
-    /// Returns the orphaned requests as claims with their nodes' names, for relaying to peers.
+    /// Returns the abandoned requests that may still reach the receiver, each with its node's name. They are encoded as
+    /// [`Claim`] messages, for relaying to peers.
     pub fn claims(&self, key: KeyId, now: Instant) -> impl Iterator<Item = (String, Claim)> {
         self.open(now).map(move |orphan| {
             let claim = Claim {
@@ -72,7 +78,8 @@ impl Orphans {
         })
     }
 
-    /// Whether the relayed `claim` describes an orphaned request.
+    /// Whether `claim`, which a peer has relayed, reports a request that its node abandoned in flight, and not a
+    /// running attempt.
     pub fn is_orphan(claim: &Claim) -> bool {
         claim.seq == ORPHANED
     }
