@@ -12,8 +12,8 @@ use std::{
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The value of the counter [`REQUESTS`] when this thread last returned its free memory on request. A higher count
-    /// means that a new request is pending.
+    /// How many requests to return free memory to the operating system this thread has already seen. If the global
+    /// counter [`REQUESTS`] is higher, the thread has to return its memory again.
     static ANSWERED: Cell<u64> = const { Cell::new(0) };
 }
 

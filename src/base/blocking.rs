@@ -10,11 +10,11 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How long a worker thread waits for a lock before another thread takes over its tasks.
 const LOCK_WAIT: Duration = Duration::from_millis(20);
-/// The estimated cost, in steps of some nanoseconds each, below which `run_metered` just runs the work and does not
-/// count it.
+/// The cost below which `run_metered` treats a computation as too short to delay other tasks, and runs it without
+/// bookkeeping. The unit is a step, which is some nanoseconds of work.
 const STEPS_FREE: u64 = 10_000;
-/// How many steps of work `run_metered` counts before it hands the worker thread's other tasks to another thread. The
-/// counts are upper bounds, and this many real steps take about 20 ms.
+/// How much estimated work a worker thread does in `run_metered` before it hands its other tokio tasks to another
+/// thread. The unit is a step of some nanoseconds, so this is at most about 20 ms.
 const STEPS_BUDGET: u64 = 2_000_000;
 
 /// Limits the long computations to one per processor at a time. More would slow down each other and the other tasks.
@@ -22,11 +22,11 @@ static PERMITS: LazyLock<Permits> =
     LazyLock::new(|| Permits::new(std::thread::available_parallelism().map_or(1, usize::from)));
 
 thread_local! {
-    /// Whether this thread holds one of the `PERMITS` for long computations. A nested call must not wait for a second
-    /// one.
+    /// Whether this thread is already running a long computation, and so holds one of the `PERMITS` that limit their
+    /// number. A nested computation must not wait for a second permit.
     static HAS_PERMIT: Cell<bool> = const { Cell::new(false) };
-    /// The steps of work that `run_metered` has counted on this thread since it last handed the thread's tasks to
-    /// another.
+    /// The estimated cost of the computations that `run_metered` has run on this thread, in steps of some nanoseconds.
+    /// It is reset whenever the thread hands its other tokio tasks to another thread.
     static STEPS: Cell<u64> = const { Cell::new(0) };
 }
 

@@ -45,8 +45,8 @@ pub struct Correction(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     nanos: AtomicI64,
-    /// The monotonic time at which a large correction was last applied, and the corrected wall time that resulted. It
-    /// serves to detect that the machine's clock has been fixed.
+    /// The monotonic time and the corrected wall time of the last clock reading that had a large offset added. If the
+    /// machine's own clock later agrees with that reading, it has been fixed, and the offset is no longer added.
     applied: Mutex<Option<(Instant, Time)>>,
 }
 
@@ -115,8 +115,8 @@ pub fn timers_begin() {
 }
 
 impl Clock {
-    /// The spacing of the grid to which [`Clock::coarse`] rounds, and thus the longest delay that rounding adds to a
-    /// timer.
+    /// The step to which [`Clock::coarse`] rounds up the deadlines of inexact timers, so that they fire together. It is
+    /// also the longest delay that this rounding adds.
     pub const COARSE: Duration = Duration::from_millis(512);
 
     /// Rounds `at` up to the next point of a coarse grid, so that timers which need not be exact fire together.
@@ -125,8 +125,9 @@ impl Clock {
     /// timer that is not due at the edge of a slot wakes the process twice: to move it to a finer slot, and to fire it.
     #[must_use]
     pub fn coarse(&self, at: Instant) -> Instant {
-        /// The margin by which a rounded deadline is moved earlier, so that it does not miss its slot in tokio's timer
-        /// wheel. The wheel started slightly before the recorded time, and rounds up to whole milliseconds.
+        /// How much earlier than the exact rounded time a timer is set. Tokio rounds deadlines up to whole
+        /// milliseconds, and its timers started slightly before [`timers_begin`] was called. Without this margin, the
+        /// timer would fall into the next slot of tokio's timer wheel.
         const TICK: Duration = Duration::from_millis(1);
 
         let began = match &self.source {

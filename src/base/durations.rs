@@ -23,45 +23,48 @@ pub const NETWORK_DELAY: TimeDelta = TimeDelta::seconds(1);
 /// The maximum difference between the times at which different nodes receive the same post. Prometheus posts to all
 /// nodes at once.
 pub const ONE_POST: TimeDelta = TimeDelta::milliseconds(500);
-/// How much later than this node a peer must have received a post of an alert for it to be certainly another post. Such
-/// posts indicate a load balancer, which sends each post to only one node. The margin over [`ONE_POST`] keeps a slow
-/// node from giving that impression.
+/// If a peer received an alert more than this much later than this node did, the two got different posts. That
+/// indicates a load balancer, which sends each post to only one node. The value exceeds [`ONE_POST`], so that a slow
+/// node is not mistaken for that case.
 pub const LATER_POST: TimeDelta = TimeDelta::milliseconds(750);
-/// The largest jump of the wall clock against the monotonic clock that does not count as the clock having been set.
+/// If the wall clock jumps by more than this against the monotonic clock, it is assumed that someone has set it.
 pub const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
 /// How far the wall clock, which times the flushes, may drift from the monotonic clock within one `group_interval`.
 pub const CLOCK_DRIFT: Duration = Duration::from_millis(100);
-/// How far this node's clock must be ahead of a peer's before the expiry of alerts allows for the difference. A smaller
-/// lead cannot make a firing alert look expired.
+/// If this node's clock is ahead of a peer's by more than this, the node allows for the difference before it lets
+/// alerts expire. A smaller difference cannot make a firing alert look expired.
 pub const CLOCK_LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
-/// The difference from which one of two clocks is plainly wrong. A timestamp that is further in the future is not
-/// trusted.
+/// If two clocks differ by this much, one of them is plainly wrong. A timestamp that is further than this in the future
+/// is not trusted.
 pub const CLOCK_WRONG: TimeDelta = TimeDelta::minutes(3);
 
 // Senders
 
-/// How far the clock of a script that posts alerts may be ahead. A posted `endsAt` that is at most this far in the
-/// future can still resolve an alert that would otherwise fire for long.
+/// How far the clock of a script that posts alerts may be ahead of this node's. Such a script resolves an alert by
+/// posting its own "now" as `endsAt`. So an `endsAt` up to this far in the future can still resolve an alert that was
+/// due to fire much longer.
 pub const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
-/// How far in the past a posted `endsAt` may be and still certainly resolve the alert. An older one may be a late
-/// message, and the alert may have fired again since. That is ruled out only if the client is known to change
-/// `startsAt` between posts, or posts a more distant `endsAt` than Prometheus does.
+/// A posted `endsAt` that is less than this far in the past always resolves the alert. An older one may be a delayed
+/// message, and the alert may have fired again since. It is fully trusted only if the client is known not to act like
+/// Prometheus: it changes `startsAt` between posts, or sets `endsAt` further ahead.
 pub const BACKDATED_MAX: TimeDelta = TimeDelta::seconds(10);
 /// How long Prometheus repeats the post of a resolved alert, plus the time that the last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
-/// How long after its resolution an alert counts as recently ended. Prometheus repeats a resolution for this long, so a
-/// notification log entry remembers more of these alerts than of those that ended earlier.
+/// How long after its resolution an alert counts as recently ended, which is as long as Prometheus keeps posting the
+/// resolution. A notification log entry remembers a limited number of its group's past alerts, and the limit is higher
+/// for recently ended ones.
 pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
-/// An alert whose `endsAt` is at most this far ahead is posted often, so its refreshes are not written to disk. That is
-/// safe: after a restart or the loss of a peer, a stale `endsAt` resolves nothing for the longer time [`HOLD`].
+/// If an alert's `endsAt` is at most this far ahead, its client must post it often, and these repeated posts are not
+/// written to disk. The stored `endsAt` is then outdated, which is safe: after a restart or the loss of a peer, an
+/// expired alert is not reported as resolved for the longer time [`HOLD`].
 pub const SHORT_LIFETIME: TimeDelta = TimeDelta::minutes(10);
 /// An alert whose `endsAt` is more than this long after its last post still counts as firing after a restart, without a
 /// new post. A client that posts an alert ending "in an hour" may not post it again before then.
 pub const LONG_LIFETIME: TimeDelta = TimeDelta::minutes(59);
 /// The amount by which a repeated post must extend an alert's `endsAt` to be worth writing to disk.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
-/// How long before an alert expires on this node, at the latest, the node asks its peers whether they got a later post
-/// of it.
+/// Before an alert expires, a node asks its peers whether they have received a newer post of it. It asks at least this
+/// long before the alert's `endsAt`.
 pub const FETCH_BEFORE_END: Duration = Duration::from_secs(5);
 
 // Restarts and pauses
@@ -72,16 +75,17 @@ pub const GRACE_MIN: TimeDelta = TimeDelta::seconds(10);
 /// The longest grace period, which is the time that senders get to post an alert again after this node was down or
 /// paused. It covers two posts of a Prometheus with default settings.
 pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
-/// How long the "resolved" of an expired alert is held back if this node may have missed a post. The sender may be
-/// restarting, or may reach only a peer that is unreachable from here. After a restart, Prometheus waits up to ten
-/// minutes before it fires again.
+/// How long the "resolved" notification of an expired alert is delayed if this node may have missed a post of the
+/// alert. Prometheus may be restarting, after which it waits up to ten minutes before it fires again. Or it may be
+/// posting only to a peer that this node cannot reach.
 pub const HOLD: Duration = Duration::from_secs(15 * 60);
 /// The maximum time between two heartbeats, which are clock readings that a task takes regularly. A much longer gap
 /// between two of them shows that the process did not run.
 pub const HEARTBEAT: Duration = Duration::from_millis(750);
 /// The gap between two heartbeats above which the process counts as having been paused.
 pub const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The length of a process pause above which a flush that was due during the pause counts as late.
+/// If the process did not run for longer than this, for example because it was stopped, the flushes that were due in
+/// that time count as late.
 pub const PAUSE_MISSES_FLUSHES: Duration = Duration::from_secs(4);
 /// The length of a process pause above which posts of alerts may have been lost. It is Prometheus's default timeout for
 /// a post.
@@ -99,11 +103,11 @@ pub const CATCH_UP_SETTLE_MAX: Duration = Duration::from_secs(2);
 /// How long flushes wait for the peers to report when they flush each group, so that this node can adopt those times.
 /// The report of a peer whose clock differs by more than this is ignored.
 pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
-/// The maximum time after a start in which a node searches for peers that stale DNS answers may hide. Kubernetes caches
-/// an answer for 30 s, and the rest is for the next lookup and the state exchange.
+/// How long after its start a node keeps searching for peers, because a cached DNS answer may not list them yet.
+/// Kubernetes caches an answer for 30 s. The remaining time allows for another lookup and a state exchange.
 pub const SEARCH_MAX: Duration = Duration::from_secs(35);
-/// While a starting node still searches for peers, a notification may wait for that. It checks at this interval whether
-/// the search is over.
+/// A notification may be delayed while a newly started node still searches for its peers. This is the interval at which
+/// the notification checks whether the search has ended.
 pub const SEARCH_CHECK: Duration = Duration::from_secs(1);
 
 // Flushes
@@ -117,12 +121,12 @@ pub const ON_TIME: Duration = Duration::from_secs(5);
 /// receiver cannot fill the memory.
 pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 
-/// How long a resolved test alert of `carillonctl drill` is kept while its resolution cannot be delivered, in place of
-/// [`END_DUE_MAX`]. No drill waits longer for notifications, and the silence that a drill leaves behind outlasts this
-/// time.
+/// How long a resolved test alert is kept while its "resolved" notification cannot be delivered. It applies to the
+/// alerts that `carillonctl drill` posts to test delivery, in place of [`END_DUE_MAX`]. That command never waits
+/// longer, and the silence that it leaves behind outlasts this time.
 pub const DRILL_END_DUE_MAX: TimeDelta = TimeDelta::hours(2);
-/// The maximum time for which a resolved alert is kept and replicated in order to override outdated copies of it. Such
-/// a copy, on an absent node or in a backup, would still fire.
+/// The longest time for which a resolved alert is kept and sent to peers. A node that was offline, or a backup, may
+/// still have the alert as firing, and the resolved copy overrides that.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 // Which node sends
@@ -136,8 +140,8 @@ pub const QUESTION_LIMIT: Duration = Duration::from_secs(1);
 /// Before notifying, a node asks its peers for consent, and a peer may forward that request to a third node. This is
 /// the timeout of the forwarded request. It is half of [`QUESTION_LIMIT`], so that the answer still arrives in time.
 pub const FORWARD_LIMIT: Duration = Duration::from_millis(500);
-/// How long a node waits after a peer has won the right to send a notification several times in a row. The wait keeps
-/// two nodes from asking in lockstep for ever.
+/// Before notifying, a node asks its peers for the right to send. If it has lost to a peer several times in a row, it
+/// waits this long before asking again. That keeps two nodes from asking in lockstep for ever.
 pub const ROUNDS_PAUSE: Duration = Duration::from_secs(1);
 /// How long a node waits before it asks again for consent to send a notification, after a peer has refused although no
 /// node is known to be sending it.
@@ -151,13 +155,13 @@ pub const CLAIM_RENEWAL: Duration = Duration::from_secs(1);
 /// The time after which a peer's claim expires unless it is renewed. A claim says that the peer is sending a
 /// notification, or asking for consent to send it.
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// How long after its request to a receiver has timed out a node still has the sole right to send that notification.
-/// The extra time lets it tell its peers how the request ended.
+/// Only one node at a time has the right to send a given notification. It keeps that right for this long after its
+/// request to the receiver has timed out, so that it can tell its peers how the request ended.
 pub const CLAIM_OVERDUE: Duration = Duration::from_secs(10);
 /// How long after a peer was declared down this node still asks it for consent before sending a notification.
 pub const RECENTLY_LOST: Duration = Duration::from_secs(2);
-/// How long this node still asks an unreachable peer for consent to send a notification. It counts from the peer's last
-/// announcement that it is sending that notification, or about to.
+/// Before notifying, a node asks its peers for consent. It includes an unreachable peer for this long after that peer
+/// last said that it was sending the same notification, or was about to.
 pub const ASK_UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 /// If a node dies while sending a notification, the receiver may still accept the request. This is assumed possible for
 /// at most this long after the request began.
@@ -167,8 +171,8 @@ pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
 /// How long this node waits for its peers' consent to a notification, beyond the time at which an Alertmanager would
 /// send it. It then sends anyway. The time suffices to ask the peers, even if one is dead or wants to send too.
 pub const SEND_DEADLINE_SLACK: Duration = Duration::from_secs(6);
-/// How long this node waits for its peers' consent to a notification if its process is paused again and again. It
-/// replaces the longer [`SEND_DEADLINE_SLACK`], and leaves time to ask the peers only once.
+/// Replaces the longer [`SEND_DEADLINE_SLACK`] while the process is paused again and again, as when it is starved of
+/// CPU. It limits the extra wait for the peers' consent to a notification, and leaves time to ask them only once.
 pub const SEND_DEADLINE_SLACK_STARVED: Duration = Duration::from_secs(1);
 
 // Requests and retries
@@ -182,8 +186,9 @@ pub const CONNECT_FIRST: Duration = Duration::from_secs(5);
 /// The timeout for connecting to a receiver in a cluster, where a peer may try to send while this node still connects.
 /// If each node gave up after [`CONNECT_FIRST`], nodes that all connect slowly would fail one after the other.
 pub const CONNECT_PATIENT: Duration = Duration::from_secs(30);
-/// The interval at which a running request to a receiver is checked, for example for whether a peer has delivered the
-/// notification. A notification that has waited longer than this for free memory is also rebuilt from current data.
+/// The interval at which a node checks on its running request to a receiver, for example to see whether a peer has
+/// delivered the notification meanwhile. It has a second use: a notification that has waited this long for free memory
+/// is rebuilt from current data.
 pub const SLOW_REQUEST: Duration = Duration::from_secs(1);
 /// The time after which the first request for a notification is cancelled. It is long, because cancelling and retrying
 /// would send a slow receiver a duplicate.
@@ -203,11 +208,12 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub const FIRST_BACK_OFF: Duration = Duration::from_millis(500);
 /// The maximum of the exponential backoff, as in Alertmanager. [`LONGEST_WAIT`] then caps the wait further.
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(60);
-/// The range for the cap on the backoff between two attempts to notify. The cap is a fraction of `group_interval`, so
-/// that a recovered receiver is notified no later than with a backoff that restarts at each flush.
+/// The lowest and highest value of the cap on the wait between two attempts to notify. Within this range, the cap is a
+/// fraction of `group_interval`. A receiver that recovers is thus notified no later than if the backoff restarted at
+/// each flush.
 pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
-/// The longest `Retry-After` that is honoured for a rate limit. For other errors it is honoured only up to the lower
-/// bound of [`LONGEST_WAIT`], because maintenance is often over sooner than announced.
+/// The longest `Retry-After` that is honoured when a receiver reports a rate limit. After other errors the limit is the
+/// lower bound of [`LONGEST_WAIT`], because a receiver's maintenance is often over sooner than announced.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// The wait before a refused SMTP login is tried again. The next node of a cluster would try after the same time.
 pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
@@ -221,14 +227,15 @@ pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
-/// The time between two retries of non-urgent notifications to a failing integration. All of them share this one rate,
-/// so a receiver that is down for days gets few requests.
+/// The minimum time between retries to a failing integration, counted over all of its non-urgent notifications
+/// together. A receiver that is down for days thus gets few requests, however many notifications wait.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);
 /// The minimum time for which the notification of one flush is retried, however short `group_interval` is. Alertmanager
 /// has the same minimum.
 pub const EPISODE_MIN: Duration = Duration::from_secs(10);
-/// A peer that failed to send a notification announces when it will retry. It is assumed to be retrying for this long
-/// after that time, which covers the longest `Retry-After` and the other nodes' attempts in between.
+/// A peer that failed to send a notification tells the others when it will retry. They assume that it is still retrying
+/// until this long after the announced time. That covers the longest `Retry-After`, and attempts by other nodes in
+/// between.
 pub const RETRIES_WITHIN: Duration = Duration::from_secs(75);
 /// How long the cluster remembers that a node failed to send a notification, counted from the time at which that node
 /// said it would retry.
@@ -238,11 +245,11 @@ pub const FAILURE_KEPT: Duration = Duration::from_secs(120);
 
 /// How long an Alertmanager in a cluster waits after its start before it sends anything.
 pub const ALERTMANAGER_SETTLES: Duration = Duration::from_secs(10);
-/// The longest time that an Alertmanager is assumed to wait for its position. Its notification shows the alerts as they
-/// were before that wait.
+/// The longest time that an Alertmanager in the cluster is assumed to wait between a flush and its notification,
+/// because of its peer position. The notification shows the alerts as they were at the flush.
 pub const ALERTMANAGER_WAIT_MAX: TimeDelta = TimeDelta::seconds(120);
-/// In a cluster with Alertmanagers, how long after their flush of a group this node's flush may run and still count as
-/// the same flush.
+/// For clusters that also contain Alertmanagers. If this node flushes a group at most this long after they do, the two
+/// count as the same flush.
 pub const FLUSH_LATENESS: TimeDelta = TimeDelta::seconds(1);
 
 const _: () = {

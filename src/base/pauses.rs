@@ -85,9 +85,9 @@ impl Pauses {
         })
     }
 
-    /// Returns the earliest time at which a message that was handled at `handled` can have been sent. Shortly after a
-    /// pause, that is the start of the pause, because the message may have waited in a socket. Otherwise it is
-    /// `handled`.
+    /// Returns the earliest time at which a message can have been sent, given the time `handled` at which this process
+    /// read it. Normally that is `handled` itself. Shortly after a pause of the process it is the start of the pause,
+    /// because the message may have waited in a socket.
     #[must_use]
     pub fn earliest_sent(&self, handled: Instant) -> Instant {
         let last = self.with_checked_state(|state, _| state.last);

@@ -9,8 +9,8 @@ use std::sync::{
 use tokio::sync::watch;
 
 static FIRST_DEATH: LazyLock<watch::Sender<Option<Death>>> = LazyLock::new(|| watch::Sender::new(None));
-/// Whether the server has begun to serve. Until then, an essential task may end without making the process exit,
-/// because the start may stop the node and start it again under another name.
+/// Whether the server has begun to serve. Only from then on does the end of an essential task make the process exit.
+/// During startup such a task may end normally, because the cluster node may be restarted under another name.
 static IS_SERVING: AtomicBool = AtomicBool::new(false);
 
 #[derive(Clone, Copy, Debug, thiserror::Error)]

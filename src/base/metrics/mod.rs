@@ -68,8 +68,9 @@ pub struct BuildInfo {
 
 type Hook = dyn Fn(&Metrics) + Send + Sync;
 
-/// Keeps a hook of [`Metrics::before_scrape`] registered until it is dropped. `Metrics` cannot own the hook: the
-/// objects that a hook measures hold the metrics, so that would be a reference cycle.
+/// A guard for a callback that [`Metrics::before_scrape`] runs before each scrape. Dropping it unregisters the
+/// callback. `Metrics` cannot own the callback, because that refers to objects which hold the `Metrics`, which would be
+/// a reference cycle.
 #[must_use = "the hook ends when this is dropped"]
 pub struct ScrapeHook(Arc<Hook>);
 
@@ -105,8 +106,9 @@ impl Metrics {
         if self.options.receiver_name { vec![integration, receiver] } else { vec![integration] }
     }
 
-    /// Removes all notification series, and creates those of `receivers`, given as (integration, receiver), at zero.
-    /// Does nothing without the feature `receiver-name-in-metrics`.
+    /// Resets the notification metrics that are labelled by receiver. Removes all their series, and creates new ones at
+    /// zero for each (integration, receiver) pair in `receivers`. Does nothing without the feature
+    /// `receiver-name-in-metrics`.
     pub fn reset_notifications<'a>(&self, receivers: impl IntoIterator<Item = (&'a str, &'a str)>) {
         if !self.options.receiver_name {
             return;
@@ -174,8 +176,8 @@ impl Metrics {
         }
     }
 
-    /// Creates the notification series of the integrations `names` at zero. Does nothing if those series are labelled
-    /// by receiver.
+    /// Exports the notification metrics with the value zero for each integration in `names`, so that they exist before
+    /// the first notification. Does nothing if these metrics are labelled by receiver.
     pub fn start_integrations(&self, names: &[&str]) {
         if !self.options.receiver_name {
             for &integration in names {

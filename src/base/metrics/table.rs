@@ -12,7 +12,9 @@ use super::{Hook, MetricsOptions, Summary};
 
 const SECONDS: &[f64] = prometheus::DEFAULT_BUCKETS;
 
-/// Defines [`Metrics`] from rows of the form `field: Type = method of Registrar(arguments after the name);`.
+/// Generates the struct [`Metrics`] from a table with one row per metric. A row has the form
+/// `field: Type = method(arguments);`, where `method` is the method of `Registrar` that creates the metric. The
+/// metric's name is derived from `field`.
 macro_rules! metrics {
     (|$options:ident| $($(#[$doc:meta])* $field:ident: $type:ty = $method:ident($($argument:expr),+);)+) => {
         /// The registry and every metric in it.

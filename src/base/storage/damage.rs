@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 /// The maximum number of damage reports per file. One file may have thousands of bad records.
 const REPORTS_MAX: usize = 20;
 
-/// The damage found so far: the path of each damaged file, with a description of the lost data.
+/// A list of the damaged storage files found so far: each file's path, with a description of the data that was lost.
 #[derive(Default)]
 pub(super) struct Reports(Mutex<Vec<(String, String)>>);
 

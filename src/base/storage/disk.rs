@@ -152,13 +152,13 @@ impl FailedSync {
 #[derive(Clone, Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// The lock that keeps other processes out until the server stops, or `None` while it is not held. The database's
-    /// own lock is not enough, because it is held only while the database is open.
+    /// The lock on the data directory, which keeps other processes out until the server stops. `None` while it is not
+    /// held. The database's own file lock is not enough, because it is released whenever the database is closed.
     lock: Arc<Mutex<Option<Exclusion>>>,
 }
 
-/// What keeps other processes out of the data directory: its locked handle, and a lease file if the volume's locks do
-/// not exclude processes on every machine.
+/// What keeps other processes out of the data directory: the directory's locked handle, and possibly a lease. The lease
+/// is a file that this process keeps rewriting, for volumes such as NFS whose locks may not reach other machines.
 type Exclusion = (File, Option<Lease>);
 
 impl Directory {
@@ -278,8 +278,8 @@ impl Directory {
         fs::rename(new, self.file(folder))
     }
 
-    /// Creates `folder` with the permissions of the data directory, so that a later user id can replace the files in
-    /// it.
+    /// Creates the subdirectory `folder` with the same permissions as the data directory. The server can then replace
+    /// the files in it even if it later runs as another user.
     fn create_folder(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
         let mode = self.path.metadata()?.mode() | 0o700;

@@ -40,7 +40,8 @@ fn definition(table: Table) -> Definition {
     })
 }
 
-/// The redb table that stores the number of the last journal frame that the database contains.
+/// The redb table that records how much of the write-ahead journal is already in the database. It stores the sequence
+/// number of the last such journal entry (frame).
 const META: TableDefinition<'static, &'static str, u64> = TableDefinition::new("meta");
 const APPLIED: &str = "journal";
 
@@ -90,14 +91,14 @@ pub(super) struct Engine {
     /// A read-only view of a database file that is damaged or cannot be opened for writing. Records are loaded from it
     /// instead.
     copy: Option<Database>,
-    /// The position at which writing to the journal continues after the start.
+    /// Where the next entry of the write-ahead journal goes, as found by reading the journal at startup.
     position: Position,
     /// The sequence number of the last write-ahead journal frame whose changes the database contains.
     applied: u64,
     /// The changes that are durable in the journal, but not in the database yet.
     unapplied: BTreeMap<(Table, Box<[u8]>), Value>,
-    /// The sequence number of the last write-ahead journal frame whose changes were collected (in `unapplied`) for the
-    /// next database commit.
+    /// The sequence number of the newest write-ahead journal entry (frame) that the database will contain after its
+    /// next commit.
     last_frame: u64,
     closed: bool,
     reports: Arc<Reports>,
@@ -301,7 +302,7 @@ impl Engine {
         }
     }
 
-    /// Returns the position at which writing to the journal continues after the start.
+    /// Returns where the next entry of the write-ahead journal goes, as found by reading the journal at startup.
     pub fn position(&self) -> Position {
         self.position
     }
@@ -341,8 +342,9 @@ impl Engine {
         result
     }
 
-    /// Writes `batch` and the changes that are only in the journal to the database, in one transaction. `number` is the
-    /// number of the last journal frame that the database contains afterwards.
+    /// Writes `batch` to the database in one transaction, together with the earlier changes that are so far only in the
+    /// write-ahead journal. Also stores `number`, the sequence number of the last journal entry that the database then
+    /// contains.
     fn apply(&self, batch: &Batch, number: u64, sources: &Sources) -> Result<(), EngineError> {
         let database = self.database.as_ref().ok_or(EngineError::Closed)?;
         catch_panic(|| {
@@ -380,7 +382,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Replaces a damaged database file with a new one that has everything that is in memory.
+    /// Replaces a damaged database file with a new one, and fills that with all records that the server has in memory.
     fn rebuild(&mut self, batch: &mut Batch, sources: &Sources) -> Result<(), EngineError> {
         let Some(Damage { reason, keep }) = &self.damage else { return Ok(()) };
         // During the start not everything is in memory yet, and the rest would be lost.

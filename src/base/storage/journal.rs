@@ -24,7 +24,8 @@ use super::{Changes, Disk, Table, Value, queue};
 pub(super) const JOURNAL_BYTES: usize = 1 << 20;
 /// One page of zeros, used to fill and wipe the journal.
 pub(super) static PAGE: [u8; 4096] = [0; 4096];
-/// The maximum size of a journal frame. A larger batch of changes goes directly into the database.
+/// The maximum size of a frame, which is one entry of the write-ahead journal. A larger batch of changes goes directly
+/// into the database.
 const FRAME_BYTES_MAX: usize = JOURNAL_BYTES / 8;
 /// The size of a frame's header, which has the frame's number, length and checksum.
 const HEADER: usize = 20;
@@ -38,7 +39,8 @@ pub(super) struct Contents {
     /// The changes that the database lacks, in the order in which they were written.
     pub changes: Vec<Change>,
     pub position: Position,
-    /// The number of frames that the database lacks and that could not be read.
+    /// The number of journal entries (frames) whose changes are lost, because they are unreadable and had not reached
+    /// the database yet.
     pub lost: u64,
 }
 
@@ -46,7 +48,7 @@ pub(super) struct Contents {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
     pub offset: usize,
-    /// The number of the last frame, or 0 if there has been none.
+    /// The sequence number of the last entry (frame) written to the journal, or 0 if there has been none.
     pub number: u64,
 }
 
@@ -82,7 +84,8 @@ fn append_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(bytes);
 }
 
-/// Encodes `changes` as the frame with `number`. Returns `None` if the frame would be too large.
+/// Encodes `changes` to `table` as one journal entry (frame) with the sequence number `number`. Returns `None` if the
+/// entry would be too large.
 fn frame(number: u64, table: Table, changes: &Changes) -> Option<Vec<u8>> {
     let size: usize = changes.iter().map(|(key, value)| queue::size(key, value)).sum();
     let mut frame = Vec::with_capacity(HEADER + size.min(FRAME_BYTES_MAX));
@@ -160,7 +163,8 @@ fn read_frame(bytes: &[u8], highest: u64) -> Option<(u64, &[u8])> {
     Some((number, read_payload(rest, number)?))
 }
 
-/// Returns the payload of the frame `number`, or `None` if it is damaged. `bytes` start right after the frame's number.
+/// Returns the payload of the journal entry (frame) with the sequence number `number`, or `None` if the entry is
+/// damaged. `bytes` must start right after the entry's stored sequence number.
 fn read_payload(bytes: &[u8], number: u64) -> Option<&[u8]> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     let (checksum, rest) = rest.split_first_chunk::<8>()?;
@@ -220,15 +224,15 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     if is_changed { file.sync_data() } else { Ok(()) }
 }
 
-/// Says whether a batch of changes is completely in the journal, so that a sync makes it durable, and up to which
-/// frame.
+/// The result of writing a batch of changes to the journal. It says whether all of them were written, in which case
+/// syncing the journal makes them durable. It also has the sequence number of the last journal entry.
 #[derive(Default)]
 pub(super) struct Journaled {
     /// The journal file, whose sync makes the batch durable. `None` if a change could not be written to the journal, so
     /// that a database commit is needed.
     pub file: Option<Arc<dyn StorageBackend>>,
-    /// The sequence number of the last frame written to the journal. The changes of all frames up to it are in this
-    /// batch or an earlier one.
+    /// The sequence number of the last entry (frame) written to the journal. Once this batch of changes is committed,
+    /// the database contains all entries up to that number.
     pub number: u64,
 }
 
@@ -256,7 +260,8 @@ impl Unwritten {
         }
     }
 
-    /// Returns the number of frames that these changes will take, one for each write.
+    /// Returns how many journal entries these pending changes will take. The changes of each write to the store become
+    /// one entry.
     pub fn len(&self) -> usize {
         self.changes.len()
     }
@@ -315,8 +320,9 @@ impl Journal {
         true
     }
 
-    /// Ends the current batch of changes, and returns whether all of it is in the journal, and up to which frame. Call
-    /// it once all changes to silences and log entries have been taken from the write queue.
+    /// Ends the current batch of changes. Returns whether the whole batch was written to the journal, and the sequence
+    /// number of the last journal entry. Call it after taking all changes to silences and log entries from the write
+    /// queue.
     pub fn take(&mut self) -> Journaled {
         let has_gap = std::mem::take(&mut self.has_gap);
         let file = if has_gap { None } else { self.file.clone() };

@@ -18,7 +18,8 @@ use redb::{StorageBackend as _, backends::FileBackend};
 use crate::base::random::Random;
 
 const RENEWAL: Duration = Duration::from_secs(1);
-/// The number of missed renewals after which a lease is stale, that is, left behind by a crash.
+/// The owner of the data directory rewrites a lease file every second. After this many missed rewrites, the owner is
+/// assumed to have crashed, and another process may take the directory.
 const MISSED_RENEWALS_MAX: u32 = 4;
 /// The time that the logging thread gets to write its last line before the process exits.
 const LAST_LOG_LINE_WAIT: Duration = Duration::from_millis(50);

@@ -72,7 +72,8 @@ impl Table {
     }
 }
 
-/// A record that is encoded only when the writer gets to it, so that its newest state is stored.
+/// A value for the store that is encoded only when it is written to disk, and not when it is queued. Its newest state
+/// is thus stored.
 pub trait Record: Send + Sync {
     /// Appends the encoded record to `out`.
     fn encode(&self, out: &mut Vec<u8>);
@@ -82,7 +83,7 @@ pub trait Record: Send + Sync {
 #[derive(Clone)]
 pub enum Value {
     Bytes(Box<[u8]>),
-    /// A record that the writer encodes when it writes it.
+    /// A value that is encoded only when it is written to disk, and not when it is queued.
     Record(Arc<dyn Record>),
     Deleted,
 }
@@ -322,8 +323,9 @@ impl Store {
         self.0.shared.reports.all()
     }
 
-    /// Decodes the readable records in `bytes`, the content of the snapshot file `name`, and converts each with `read`.
-    /// Records that are already in `stored` are skipped.
+    /// Loads what is readable from `bytes`, the content of the Alertmanager-format snapshot file `name`. The callback
+    /// `read` converts each decoded record. `stored` identifies the records that were already loaded from the database,
+    /// which are skipped.
     ///
     /// A damaged file is reported. It is also copied, since the next maintenance replaces it.
     pub fn salvage<M: prost::Message + Default, T>(

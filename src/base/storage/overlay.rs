@@ -19,8 +19,8 @@ pub struct Overlay {
 
 struct State {
     len: u64,
-    /// The number of bytes of the underlying file that are still visible after truncations. Anything beyond reads as
-    /// zeros.
+    /// How many bytes at the start of the real file are still read from it. The number shrinks when redb truncates this
+    /// in-memory view of the file. Beyond it, bytes that were not written read as zeros.
     file_len: u64,
     /// The pages that were written, by their offset.
     written: BTreeMap<u64, Box<[u8; PAGE_BYTES]>>,

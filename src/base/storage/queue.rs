@@ -45,7 +45,8 @@ pub(super) struct Queue {
     bytes: usize,
     stale: Vec<Table>,
     waiters: Vec<Waiter>,
-    /// The callers that wait until everything is written, including the alerts.
+    /// The reply channels of the callers that wait until the whole queue is on disk, including the changes to alerts,
+    /// which are normally delayed.
     flushers: Vec<Waiter>,
 }
 
@@ -116,8 +117,9 @@ impl Queue {
         waiters
     }
 
-    /// Takes the changes for the next transaction: all silences and log entries, and with `later` also alerts. At most
-    /// [`LATER_BATCH_MAX`] alerts are taken, unless a caller waits for all of them.
+    /// Removes the changes for the next transaction from the queue. It always takes all silences and log entries. If
+    /// `later` is true, it also takes alerts: at most [`LATER_BATCH_MAX`], or all if a caller waits for the whole
+    /// queue.
     pub fn take(&mut self, later: bool) -> Batch {
         let mut batch = Batch { waiters: std::mem::take(&mut self.waiters), ..Batch::default() };
         batch.changes.extend(self.urgent.drain().map(|((table, key), value)| (table, key, value)));

@@ -170,8 +170,9 @@ impl StorageBackend for WriteBuffer {
     }
 }
 
-/// Passes on the result `locking`, but returns `free` instead of an error if the volume has no locks, such as NFS
-/// without its lock service. Alertmanager takes no locks, so it runs on such volumes too.
+/// Treats a file lock operation as successful if the volume does not support locks, such as NFS without its lock
+/// service. `locking` is the operation's result, and `free` is the value to return in that case. Alertmanager takes no
+/// locks, so it runs on such volumes too.
 fn without_locks<T>(locking: Result<T, BackendError>, free: T) -> Result<T, BackendError> {
     use rustix::io::Errno;
     static WARNING: std::sync::Once = std::sync::Once::new();

@@ -58,7 +58,8 @@ pub(super) struct Shared {
 struct State {
     queue: Queue,
     unwritten: Unwritten,
-    /// Whether it is time to write the queued alerts, or to retry a failed write. Both wait for a delay first.
+    /// Whether the delay before the next write has passed. Queued alerts are delayed so that they share a transaction,
+    /// and a failed write is delayed before its retry.
     due: bool,
     /// Whether a caller waits for a silence, or for the whole queue, to reach the disk. The writer must then sync at
     /// once, and not wait for more notification log entries.
@@ -68,8 +69,8 @@ struct State {
     /// Why the last commit failed, or `None` if it succeeded.
     degraded: Option<Arc<str>>,
     failures: u32,
-    /// Whether the last batch that was written held no alerts. The next batch may then include them, so that silences
-    /// and log entries cannot starve them.
+    /// Whether the last batch written to disk had no alerts. Alerts may then go into the next batch, so that a steady
+    /// stream of silences and log entries cannot delay them for ever.
     urgent_last: bool,
     /// Whether [`super::Store::shrink`] has asked for the database file to be compacted.
     wants_shrinking: bool,
@@ -84,9 +85,9 @@ impl State {
         has_urgent_work || (self.due && has_work)
     }
 
-    /// Takes the next batch from the queue. Silences and log entries are taken without alerts where possible, since
-    /// syncing the journal is then enough. Such batches alternate with batches that include alerts, so that neither
-    /// kind is starved.
+    /// Takes the next batch of changes from the queue. Where possible it takes only silences and log entries, which
+    /// need just a sync of the journal and no database commit. Such batches alternate with batches that include alerts,
+    /// so that neither kind waits for ever.
     fn take(&mut self) -> Batch {
         let later = self.due && (self.urgent_last || !self.queue.has_urgent() || self.degraded.is_some());
         self.urgent_last = !later;

@@ -59,8 +59,8 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 /// The maximum size of an unwanted response body that is drained, so that its connection can be reused.
 const DRAIN_BYTES_MAX: usize = 1 << 20;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
-/// How long to wait for a pooled HTTP/1 connection to accept a new request. A connection never becomes ready if the
-/// server has stopped reading the body of the previous request.
+/// How long to wait for a pooled HTTP/1 connection to accept a new request. The limit is needed because a connection
+/// never becomes ready if the server has stopped reading the body of the previous request.
 const READY_TIME_MAX: Duration = Duration::from_millis(50);
 /// The time limit for reading a response body. The status usually decides the outcome, so a stalled body must not delay
 /// it for long. For a body that is needed, such as a token, the limit doubles after each timeout.
@@ -105,12 +105,13 @@ struct UnreadResponse {
     response: http::Response<Incoming>,
     sent_secrets: Vec<HeaderValue>,
     lease: Lease,
-    /// Set if a redirect turned the request into one without a body. It says which host then responded.
+    /// Set if the request's body was dropped while following a redirect, as when a POST becomes a GET. It names the
+    /// host that gave the final response.
     lost: Option<DroppedBody>,
 }
 
-/// The host that finally responded after a redirect had dropped the request's body. It is used to judge whether the
-/// notification was lost.
+/// Notes that a request's body was dropped while following a redirect, and which host gave the final response. The
+/// client uses it to decide whether the notification in that body counts as undelivered.
 struct DroppedBody {
     host: String,
     /// Whether the final response came from a different server than the one to which the request body was sent. The
@@ -434,8 +435,8 @@ impl Inner {
         Ok(headers)
     }
 
-    /// Turns `unread` into a [`Response`]. If the body is needed, reads up to `bytes_max` of it before the deadline
-    /// `until`. A failure here only makes the body incomplete.
+    /// Turns `unread` into a [`Response`]. If the body is needed, reads at most `bytes_max` bytes of it, and stops at
+    /// the deadline `until`. A failed read is not an error, and only marks the body as incomplete.
     async fn finish(
         &self,
         mut unread: UnreadResponse,
@@ -534,7 +535,7 @@ fn sensitive_values(headers: &HeaderMap) -> impl Iterator<Item = HeaderValue> {
     headers.values().filter(|value| value.is_sensitive()).cloned()
 }
 
-/// How the reading of a body ended.
+/// Why the client stopped reading a response body, which tells whether it has the whole body.
 enum BodyEnd {
     Complete,
     /// The body exceeded the limit, or reading it failed.
@@ -543,7 +544,7 @@ enum BodyEnd {
     Closed,
 }
 
-/// Reads up to `limit` bytes into `out`.
+/// Reads the response `body` into `out`, up to `limit` bytes, and returns why the reading stopped.
 async fn read_up_to(body: &mut Incoming, limit: usize, out: &mut BytesMut) -> BodyEnd {
     while let Some(frame) = body.frame().await {
         let frame = match frame {

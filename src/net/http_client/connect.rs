@@ -150,7 +150,8 @@ impl Connector {
         }
     }
 
-    /// Asks the proxy for a tunnel to the target.
+    /// Sends a CONNECT request over `io`, an open connection to an HTTP proxy, so that the proxy tunnels it to
+    /// `target`.
     async fn tunnel(&self, io: &mut Box<dyn Io>, proxy: &ProxyServer, target: &Target) -> Result<(), String> {
         let connection_failure = |error: io::Error| format!("proxyconnect tcp: {}", io_text(&error));
         io.write_all(&self.tunnel_request(proxy, target)).await.map_err(connection_failure)?;

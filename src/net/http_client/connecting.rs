@@ -25,8 +25,8 @@ pub(crate) struct Connecting(Arc<Shared>);
 struct Shared {
     is_patient: bool,
     preparations: AtomicUsize,
-    /// A lock that the request must acquire before it writes the notification. The caller pauses the request by keeping
-    /// it locked, with a [`Hold`].
+    /// A lock that the HTTP or SMTP request must acquire before it writes the notification. The code that started the
+    /// request can pause it by keeping this locked.
     gate: Arc<Mutex<()>>,
     at_gate: Notify,
 }
@@ -42,8 +42,9 @@ pub(crate) struct Hold {
 pub(crate) struct Preparation(Option<Connecting>);
 
 impl Connecting {
-    /// Creates the handle with which a caller watches one request connect. `is_patient` extends the connect timeout. It
-    /// suits a caller that lets a peer send the notification when connecting is slow.
+    /// Creates a handle that shows whether one request to a receiver is still connecting. With `is_patient`, the
+    /// request gets a longer connect timeout. Set it if a cluster peer may send the notification while this node still
+    /// connects.
     pub fn new(is_patient: bool) -> Self {
         Connecting(Arc::new(Shared { is_patient, ..Shared::default() }))
     }
@@ -83,14 +84,16 @@ impl Preparation {
         Preparation(request)
     }
 
-    /// Runs `requests` that only prepare the notification, such as fetching a token, and counts them as connecting.
+    /// Runs `requests`, which only prepare a notification, for example by fetching a token. Meanwhile the current
+    /// task's notification request is reported as still connecting.
     pub async fn of<T>(requests: impl Future<Output = T>) -> T {
         let _preparation = Preparation::begin();
         requests.await
     }
 
-    /// Marks this step of connecting as done. If the caller has paused the request with a [`Hold`], waits until it is
-    /// released. Returns at once if an enclosing step, such as fetching a token, is still running.
+    /// Reports that one step before sending a notification, such as a TLS handshake, is done. If the sender has paused
+    /// the request with a [`Hold`], waits until that is dropped. Returns at once if the step is part of a larger one
+    /// that is still running, such as fetching a token.
     pub async fn finish(self) {
         let Some(request) = self.0.clone() else { return };
         drop(self);

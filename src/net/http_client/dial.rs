@@ -19,7 +19,8 @@ use super::{
 };
 use crate::base::clock::Clock;
 
-/// How long after its start a DNS lookup may still supply its result to a connection attempt.
+/// The maximum age of a DNS lookup whose result is still used. A lookup can outlast the connection attempt that started
+/// it, and then serves the next attempt.
 const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
 /// How long a TCP connection attempt runs before the host's next IP address is tried in parallel.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
@@ -99,8 +100,8 @@ impl Dialer {
         race(&addresses).await.map_err(failed)
     }
 
-    /// Returns the IP addresses of `host`. It continues an earlier DNS lookup whose result was never used, or else
-    /// starts the lookup `resolving`.
+    /// Returns the IP addresses of `host`. If an earlier connection attempt left a DNS lookup unused, waits for that
+    /// one. Otherwise runs `resolving`, the future that does a new lookup.
     ///
     /// If the first name server is down, the system asks the second after 5 s. That is too late for the current
     /// connection attempt, but the next one can use the result.
@@ -138,7 +139,7 @@ async fn resolve(host: String, port: u16) -> Result<Vec<SocketAddr>, String> {
     if addresses.is_empty() { Err(format!("dial tcp: lookup {host}: no such host")) } else { Ok(addresses) }
 }
 
-/// Alternates IPv6 and IPv4 addresses, since one family may be unreachable.
+/// Reorders a host's addresses so that IPv6 and IPv4 alternate, since one of the two may be unreachable.
 fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let is_first_v6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (first, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|address| address.is_ipv6() == is_first_v6);

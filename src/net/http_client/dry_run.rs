@@ -13,7 +13,7 @@ use http::{HeaderName, HeaderValue};
 use super::{Request, auth::is_sensitive};
 
 const HIDDEN: &str = "<secret>";
-/// The maximum number of body bytes that a description shows.
+/// The maximum number of bytes of a request body that a dry run shows when it describes the request.
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// A switch that makes HTTP clients describe their requests instead of sending them. Clones share the record of whether
@@ -25,7 +25,8 @@ pub struct DryRun {
 }
 
 impl DryRun {
-    /// The placeholder for a secret from a file in an offline dry run. It is valid as a URL and as a token.
+    /// The text that replaces a secret from a file in an offline dry run, which reads no secret files. It is valid both
+    /// as a URL and as a token.
     pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
 
     /// Creates a dry run that reads no secret files and looks up no credentials. It is for checking a configuration on

@@ -51,8 +51,8 @@ pub enum ErrorKind {
 pub struct HttpError {
     pub kind: ErrorKind,
     pub message: String,
-    /// The cause of the failure alone, without the prefix of method and redacted URL that `message` has. Empty for a
-    /// dry run.
+    /// The bare cause of the failure, for example a refused connection. Unlike the full error message, it does not
+    /// begin with the request's method and redacted URL. Empty for a dry run.
     pub reason: String,
     /// Whether any part of the request may have reached a server, even one that only redirected it. If `false`, the
     /// request was certainly not received.

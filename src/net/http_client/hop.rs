@@ -1,5 +1,5 @@
-//! A hop is one request of a redirect chain. This module builds the HTTP request of a hop, and decides what the next
-//! hop keeps of it.
+//! Builds each HTTP request of a redirect chain (a *hop*). Decides whether the method, the body and the credentials
+//! carry over to the request that follows a redirect.
 
 use std::sync::Arc;
 
@@ -117,13 +117,14 @@ pub(super) fn resolve(current_url: &str, location: &HeaderValue) -> Result<Strin
     joined.map(String::from).ok_or_else(|| Failure::new(ErrorKind::Redirect, "failed to parse Location header"))
 }
 
-/// Returns whether `host` is where Google Apps Script serves a script's output. A script accepts the notification and
-/// then redirects there, so such a redirect does not mean that the notification was lost.
+/// Returns whether `host` is the one from which Google Apps Script serves a script's output. A webhook that is such a
+/// script accepts the notification and then redirects there, so this redirect still counts as a delivery.
 pub(super) fn is_script_output(host: &str) -> bool {
     is_host_or_below(host, "googleusercontent.com")
 }
 
-/// Whether the page has a password field, which marks it as a login page.
+/// Whether the HTML `page` has a password field. A redirect that ends on such a login page means that the notification
+/// was not delivered.
 pub(super) fn asks_for_login(page: &[u8]) -> bool {
     let page = page.to_ascii_lowercase();
     let fields: [&[u8]; 3] = [b"type=\"password\"", b"type='password'", b"type=password"];

@@ -48,7 +48,8 @@ struct State {
 
 struct Token {
     header: HeaderValue,
-    /// The secret that the token was fetched with. The token is discarded when the secret changes.
+    /// The client secret or signing key with which the cached access token was fetched. The token is discarded when
+    /// that secret changes.
     secret: String,
     valid_until: Option<Instant>,
 }
@@ -90,7 +91,8 @@ impl TokenSource {
         Ok(text.split_once(' ').map_or(text, |(_, token)| token).to_owned())
     }
 
-    /// Returns the `Authorization` value `<type> <token>`. It fetches a new token unless the cached one is still valid.
+    /// Returns the value of the `Authorization` header, such as `Bearer TOKEN`. Fetches a new access token unless the
+    /// cached one is still valid.
     pub(super) async fn header(&self) -> Result<HeaderValue, Failure> {
         let secret = self.secret().await?;
         let mut state = self.state.lock().await;
@@ -250,7 +252,8 @@ impl Answer {
     }
 }
 
-/// Returns the token server's error as text, with `secret` redacted.
+/// Returns the error message in a token server's `response`, with the client's `secret` redacted. `answer` has the
+/// parsed fields of the response body.
 fn refusal_text(response: &Response, answer: &Answer, secret: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);
     let text = match (answer.get("error"), answer.get("error_description")) {

@@ -173,8 +173,9 @@ impl Idle {
 
 #[derive(Default)]
 struct State {
-    /// The idle HTTP/1 connections, longest idle first, and one HTTP/2 connection per key, which stays here while it is
-    /// in use.
+    /// The pooled connections. HTTP/1 connections are here only while idle, the longest idle first. An HTTP/2
+    /// connection is shared between requests, so it stays here while in use. There is at most one of those per
+    /// destination.
     idle: Vec<Idle>,
     reaping: bool,
 }
@@ -255,7 +256,8 @@ impl Pool {
         self.lock().idle.retain(|idle| idle.key != *key);
     }
 
-    /// Closes idle connections that were made under an older TLS configuration.
+    /// Closes the idle TLS connections that were opened before a certificate file changed. `tls_generation` is the
+    /// version number of the current TLS configuration.
     pub(super) fn forget_before(&self, tls_generation: u64) {
         self.lock().idle.retain(|idle| idle.key.tls_generation == 0 || idle.key.tls_generation >= tls_generation);
     }

@@ -22,8 +22,8 @@ pub struct ProxyEnvironment {
     pub http_proxy: String,
     pub https_proxy: String,
     pub no_proxy: String,
-    /// Whether `REQUEST_METHOD` is set. Under CGI a client could set `HTTP_PROXY`, so that variable is then not
-    /// trusted.
+    /// Whether the variable `REQUEST_METHOD` is set, which means that the process runs as a CGI program. A remote
+    /// client could then set `HTTP_PROXY` through a request header, so that variable is not trusted.
     pub cgi: bool,
 }
 
@@ -66,7 +66,7 @@ pub(super) struct ProxyServer {
     pub host: String,
     pub port: u16,
     pub user_info: Option<(String, String)>,
-    /// The `Proxy-Authorization` header, built from `user_info`.
+    /// The `Proxy-Authorization` header, built from the user name and password in the proxy's URL.
     pub authorization: Option<HeaderValue>,
 }
 
@@ -182,7 +182,8 @@ struct NoProxy {
 enum Rule {
     Cidr(IpNet),
     Ip(IpAddr, Option<String>),
-    /// Matches the hosts that end with `suffix`, which starts with a dot. With `exact`, the domain itself matches too.
+    /// A `no_proxy` entry that matches the hosts ending in `suffix`, such as `.example.org`. If `exact` is set,
+    /// `example.org` itself matches too.
     Domain {
         suffix: String,
         exact: bool,

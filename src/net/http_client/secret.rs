@@ -1,4 +1,5 @@
-//! Reads secrets and certificates from files, at each use.
+//! Reads secrets and certificates from files. A file is read each time that it is needed, so a changed secret takes
+//! effect without a reload.
 
 use std::path::{Path, PathBuf};
 

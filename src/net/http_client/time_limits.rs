@@ -22,8 +22,9 @@ use crate::base::{
     durations::{CONNECT_FIRST, CONNECT_PATIENT},
 };
 
-/// How long a connection attempt keeps running in the background after it has timed out. If it still succeeds, its
-/// duration is used to raise the connect timeout. Each client runs at most `WATCHED_MAX` such attempts.
+/// How long a connection attempt keeps running in the background after it has timed out. If it then succeeds, the
+/// connect timeout for that destination is raised to twice the time that it took. Each client runs at most
+/// `WATCHED_MAX` such attempts.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
 const WATCHED_MAX: usize = 4;
 /// The maximum number of destinations for which a raised connect timeout is remembered. A webhook's host may be a
@@ -84,8 +85,8 @@ impl ConnectLimits {
         ConnectLimits { clock, raised: Arc::default(), watchers: Arc::new(Semaphore::new(WATCHED_MAX)) }
     }
 
-    /// Runs `connect` within the time limit for the destination `to`. The outer error is a timeout, and the inner
-    /// result is that of `connect`.
+    /// Runs the connection attempt `connect` under the current connect timeout of the destination `to`. Returns an
+    /// error if it times out, and otherwise the attempt's own result inside `Ok`.
     pub async fn run<T: Send, E: Send, F>(
         &self,
         to: &str,

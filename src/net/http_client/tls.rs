@@ -65,8 +65,8 @@ impl ConfigCache {
     }
 }
 
-/// A TLS configuration and its generation, a number that rises when a certificate file changes. Connections of other
-/// generations are not reused.
+/// A TLS client configuration with its version number (generation), which rises when a certificate file changes. A
+/// pooled connection is reused only if it was opened with the same version.
 #[derive(Clone, Debug)]
 pub(super) struct CurrentTls {
     pub config: Arc<tls::Client>,

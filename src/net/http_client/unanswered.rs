@@ -44,8 +44,8 @@ impl Unanswered {
         Unanswered { stream, count: Mutex::new(0), has_given_up: AtomicBool::new(false) }
     }
 
-    /// Counts one more request as unanswered. It is subtracted again only if the returned guard is dropped with
-    /// `is_answered` set. Call this before the request is written.
+    /// Counts a request as unanswered on this connection. Call it before writing the request. When the response
+    /// arrives, set `is_answered` on the returned guard and drop it. Otherwise the request stays counted for good.
     pub(super) fn begin(&self) -> PendingRequest<'_> {
         let mut count = self.count.lock();
         *count += 1;
@@ -92,8 +92,8 @@ impl Drop for Unanswered {
     }
 }
 
-/// A guard for one request that awaits its response. Dropping it while `is_answered` is false marks the request as
-/// abandoned.
+/// A guard for one request that awaits its response. If it is dropped before `is_answered` is set, the request counts
+/// as abandoned, and closing its connection sends a TCP reset so that it cannot arrive late.
 pub(super) struct PendingRequest<'a> {
     unanswered: &'a Unanswered,
     pub is_answered: bool,

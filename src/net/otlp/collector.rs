@@ -317,8 +317,8 @@ fn details(text: &str) -> Option<Vec<u8>> {
     STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
-/// Returns whether the encoded status `details` include a `RetryInfo`. Each detail begins with the name of its type, so
-/// searching for that name is enough.
+/// Returns whether `details`, the protobuf-encoded details of a gRPC error, include a `RetryInfo`, which marks the
+/// error as temporary. Each detail begins with its type name, so searching the bytes for that name is enough.
 fn has_retry_info(details: &[u8]) -> bool {
     let name = b"google.rpc.RetryInfo";
     details.windows(name.len()).any(|window| window == name)

@@ -60,7 +60,7 @@ pub struct TraceExport {
     setup: Mutex<Setup>,
 }
 
-/// The active configuration and its exporter.
+/// The `tracing` configuration that is in effect, and the background exporter that was started for it.
 #[derive(Default)]
 struct Setup {
     config: Option<TracingConfig>,

@@ -155,7 +155,8 @@ impl Dump for GoDuration {
     }
 }
 
-/// A duration like [`GoDuration`], except that a number without a unit is an error.
+/// A duration in a Pushover receiver's settings, in Go's notation such as `1m30s`. Unlike in [`GoDuration`], a number
+/// without a unit is an error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PushoverDuration(pub GoDuration);
 
@@ -188,7 +189,8 @@ impl Dump for PushoverDuration {
 pub struct HttpUrl(pub Url);
 
 impl HttpUrl {
-    /// Parses the URL of a built-in default. `None` if `text` is not a valid `http` or `https` URL.
+    /// Parses `text`, a URL that is built into the program, such as an integration's default API URL. Returns `None` if
+    /// it is not a valid `http` or `https` URL.
     #[must_use]
     pub fn known(text: &str) -> Option<Self> {
         Url::parse_http(text).ok().map(HttpUrl)

@@ -28,8 +28,9 @@ const REFUSALS: [(i32, &str); 11] = [
     (116, "certificate required"),
 ];
 
-/// Returns whether `error` says that the server rejected our certificate or versions. With TLS 1.3 that alert arrives
-/// after the client has finished the handshake, but the server has still read no request.
+/// Returns whether `error` is a TLS alert with which the server rejected our certificate or TLS versions. The server
+/// has then read no request. That holds even with TLS 1.3, where the alert arrives after the client has finished its
+/// handshake.
 #[must_use]
 pub fn is_handshake_refusal(error: &io::Error) -> bool {
     alert(error).is_some_and(|alert| REFUSALS.iter().any(|(_, name)| alert.starts_with(name)))

@@ -73,8 +73,9 @@ impl<'d> Fields<'d> {
         self.list(id::POLICIES).into_iter().filter_map(|(_, policy)| Some(element(policy)?.0.1)).collect()
     }
 
-    /// Returns whether this certificate's `requireExplicitPolicy` constraint demands that the chain has a valid
-    /// certificate policy. That depends on `below`, the number of certificates under this one in the chain.
+    /// Returns whether this certificate's `requireExplicitPolicy` constraint makes a certificate policy mandatory for
+    /// the chain. The constraint applies only from a certain chain length, so the answer depends on `below`, the number
+    /// of certificates under this one.
     pub fn requires_policy(&self, below: usize) -> bool {
         matches!(self.list(id::POLICY_CONSTRAINTS).first(), Some((0x80, [skipped])) if usize::from(*skipped) <= below)
     }

@@ -70,11 +70,11 @@ impl From<ErrorStack> for Refusal {
     }
 }
 
-/// A function that accepts or refuses a peer's certificates. It gets the peer's own first, followed by the others that
-/// the peer sent.
+/// A function that accepts or refuses a TLS peer's certificate chain. The peer's own certificate comes first in the
+/// slice, followed by any further certificates that the peer sent.
 type Check = dyn Fn(&[Certificate<'_>]) -> Result<(), Refusal> + Send + Sync;
 
-/// Runs a certificate check for one handshake, and keeps its result.
+/// Checks the peer's certificates for one TLS handshake, and keeps the verdict so that it can be read afterwards.
 #[derive(Clone)]
 pub(super) struct Verifier {
     check: Arc<Check>,
@@ -204,7 +204,7 @@ pub(super) fn client(chain: &[Certificate<'_>], check: &ClientCheck) -> Result<(
     Err(Refusal::of_use(format!("could not find allowed SANs in client cert, found: [{}]", listed(&names))))
 }
 
-/// An extended key usage, and its name.
+/// An extended key usage that a certificate must allow, such as server authentication, and its name for error messages.
 type Usage = (X509ExtendedKeyUsage, &'static str);
 
 /// Checks that the first certificate of `chain` is one of `roots` or has a valid path to one, and that it allows

@@ -48,7 +48,8 @@ enum Level {
     Nothing = 0,
     /// Records only the traces that a remote caller has marked as sampled. No trace starts in this process.
     Parents = 1,
-    /// The traces that a remote caller has sampled, and a fraction of those that start in this process.
+    /// Records the traces that a remote caller has marked as sampled, and also a fraction of the traces that start in
+    /// this process.
     Roots = 2,
 }
 

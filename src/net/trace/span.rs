@@ -19,8 +19,8 @@ use crate::base::clock::Time;
 
 /// The length to which error texts and attribute values are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
-/// The bit in an OTLP span's `flags` that says that it is known whether the parent span is in another process. The bit
-/// `IS_REMOTE` then gives the answer.
+/// A bit in the `flags` of an OTLP span. If it is set, the neighbouring bit `IS_REMOTE` is valid, which says whether
+/// the parent span is in another process.
 const KNOWS_REMOTE: u32 = 1 << 8;
 const IS_REMOTE: u32 = 1 << 9;
 /// OTLP's status code for errors.
@@ -36,7 +36,7 @@ pub struct Span(State);
 
 #[derive(Clone, Default)]
 enum State {
-    /// Nothing is traced.
+    /// The empty span, which records nothing and passes no trace context on, as when tracing is off.
     #[default]
     None,
     /// The span is not recorded, but its context is still propagated.

@@ -27,7 +27,7 @@ pub(crate) struct Settings {
     pub users: BTreeMap<String, String>,
     /// The names of the users who may only read, and change nothing.
     pub read_only: BTreeSet<String>,
-    /// The `users` that may only post alerts.
+    /// The names of the users who may only post alerts.
     pub send_only: BTreeSet<String>,
     /// Whether `/-/healthy` and `/-/ready` need a login too.
     pub probes_need_login: bool,

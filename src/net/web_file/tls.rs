@@ -62,8 +62,8 @@ impl Acceptor {
 }
 
 impl Pem {
-    /// Returns the PEM bytes, either inline or read from their file. `key` is the name of the setting, for error
-    /// messages.
+    /// Returns the PEM text of a certificate or key, and reads it from its file unless it is inline. `key` is the name
+    /// of the YAML setting, for error messages.
     fn read(&self, key: &str) -> Result<Vec<u8>, WebFileError> {
         match self {
             Pem::Inline(text) => Ok(text.clone().into_bytes()),
