@@ -99,17 +99,16 @@ pub struct Notification {
     pub logged_at: Option<Time>,
     /// Which texts to send: the configured ones, or plainer built-in ones after the service has refused those.
     pub form: Form,
-    /// Whether an earlier attempt of this flush already tried the plainer fallback texts ([`Form`]), and the service
-    /// refused them all.
+    /// Whether the service has already refused the built-in plain-text versions of this message ([`Form`]) in an
+    /// earlier attempt of this flush.
     pub has_tried_forms: bool,
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
     /// Whether a mail server has temporarily rejected (4xx) a recipient in one of this node's earlier attempts.
     pub was_deferred: bool,
-    /// Whether a mail must go out now, without the recipients that the server has temporarily rejected (4xx). This is
-    /// set when such a rejection has lasted long, or when the retries end soon. Reaching some recipients is then better
-    /// than another retry.
+    /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it temporarily
+    /// rejects (4xx). It is set once the rejections have lasted long, or when little time for retries is left.
     pub cannot_wait: bool,
     /// The value of `--alerts.max-memory`, from which the maximum size of a mail or other rendered text is derived.
     pub memory_budget: usize,
@@ -142,7 +141,8 @@ pub enum Degradation {
     Plainer,
     /// A mail was too large, and was shortened to fewer alerts.
     Shortened,
-    /// The incident was opened or closed as required, but the service did not accept the update of its text.
+    /// The service opened or closed the incident as requested, but a further request to update the incident's text
+    /// failed.
     Update,
 }
 
@@ -170,11 +170,11 @@ pub struct Degradations(Arc<DegradationState>);
 struct DegradationState {
     degradations: Mutex<Vec<(Degradation, String)>>,
     cut: Mutex<Cut>,
-    /// Whether the alerts recorded in `cut` were left out of only one field of the message. The templates of the other
-    /// fields saw all alerts, and may have listed them.
+    /// Whether the alerts in `cut` were omitted from just one field of the message, such as its body. Another field,
+    /// such as the title, may then still show them.
     is_cut_in_one_field: AtomicBool,
-    /// Whether a user's own template has read the list of alerts. The message may then show alerts that were cut from
-    /// another of its fields.
+    /// Whether a user-written template has read the list of alerts. If so, an alert that a size limit removed from one
+    /// message field may still appear in the field that this template renders.
     has_custom_list: AtomicBool,
 }
 
@@ -211,14 +211,15 @@ impl Degradations {
         self.0.cut.lock().alerts = alerts.map(|(fingerprint, _)| fingerprint).collect();
     }
 
-    /// Records that a user's own template has read the list of alerts. The message may then show alerts that were cut
-    /// from another of its fields.
+    /// Records that a user-written template has read the list of alerts. An alert that a size limit removed from one
+    /// message field may then still appear in the field that this template renders.
     pub fn note_custom_list(&self) {
         self.0.has_custom_list.store(true, Ordering::Relaxed);
     }
 
-    /// Returns which alerts were cut from the message, sorted, and clears that record. If they were cut from one field
-    /// but another field may still show them, the result names no alerts, and only says that the message is shortened.
+    /// Returns the alerts that size limits have removed from the message, sorted, and forgets them. If a user-written
+    /// template may still show those alerts in another field, the result lists none, and only marks the message as
+    /// shortened.
     #[must_use]
     pub fn take_cut(&self) -> Cut {
         let mut cut = std::mem::take(&mut *self.0.cut.lock());
@@ -304,8 +305,8 @@ impl Notification {
         }
     }
 
-    /// Records that a field of the message has room for only `count` alerts, so that the rest count as cut. The listed
-    /// ones are the first in the order new, still firing, resolved ([`Self::ranked`]).
+    /// Records that a field of the message lists only `count` alerts, and that the rest were left out. New alerts are
+    /// taken to be listed first, then those still firing, then resolved ones ([`Self::ranked`]).
     pub fn note_listed(&self, count: usize) {
         self.degradations.0.is_cut_in_one_field.store(true, Ordering::Relaxed);
         self.degradations.note_cut(self.ranked().skip(count).map(|(index, alert)| {
@@ -455,8 +456,9 @@ pub struct NotifyError {
     pub progress: Progress,
     /// The wait that the service asks for before the next attempt, as by `Retry-After`. `None` if it asks for none.
     pub retry_after: Option<Duration>,
-    /// Whether the metrics count this error as a failed notification at once, although it is retried. Alertmanager
-    /// would give up after such an error, and users' alerts on the failure metric must fire just as they would there.
+    /// Whether this error increments the failed-notifications metric immediately, even though the attempt is retried.
+    /// It is set where Alertmanager would give up, so that users' alerts on that metric fire as they do with
+    /// Alertmanager.
     pub counts_at_once: bool,
     /// Whether the message's content may have caused the refusal, so that resending it with plainer texts ([`Form`])
     /// could succeed.

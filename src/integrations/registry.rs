@@ -25,8 +25,8 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     where
         Self: Sized;
 
-    /// Fills in further defaults if a route uses this integration's receiver. They are separate because Alertmanager's
-    /// printed configuration shows them only for such receivers.
+    /// Fills in the defaults that this integration gets only if some route uses its receiver. This mimics Alertmanager,
+    /// whose printed configuration lacks those defaults for unused receivers.
     fn complete_if_routed(&mut self) {}
 
     /// Builds the integration's notifier. It is called at startup and at every reload.
@@ -48,8 +48,8 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
 
 /// The keys that an integration has in the `global` section of the configuration.
 pub trait GlobalKeys: Structure + Dump {
-    /// Where this integration's keys appear when the `global` section is printed, lowest first. It follows
-    /// Alertmanager, which orders the integrations differently there than in a receiver.
+    /// The sort key that orders this integration's keys among the others when the `global` section is printed. The
+    /// order is the one that Alertmanager prints.
     const POSITION: u8 = u8::MAX;
 
     /// Validates this integration's keys in the `global` section.
@@ -109,8 +109,8 @@ macro_rules! default_template {
 /// integration's name. The pairs before the semicolon are the integrations that Alertmanager has too.
 macro_rules! integrations {
     ($($name:ident :: $settings:ident),*; $($own:ident :: $own_settings:ident,)*) => {
-        /// The names of the integrations that Alertmanager has too. Their metrics always exist. Those of the other
-        /// integrations exist only when they are configured.
+        /// The names of the integrations that also exist in Prometheus Alertmanager. Metrics for these are always
+        /// exported, whereas Carillon's own integrations get metrics only when they are configured.
         pub const NAMES: &[&str] = &[$(stringify!($name)),*];
 
         registry::integrations!(@all $($name::$settings,)* $($own::$own_settings,)*);

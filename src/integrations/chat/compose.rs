@@ -144,8 +144,9 @@ impl<'a> Composer<'a> {
         Arc::new(part)
     }
 
-    /// Renders `sources`, the templates of the configuration key `field`, and returns the valid ids of the users to
-    /// mention. The id `all` sets a flag in `part` instead, and a dropped id adds a warning to `part`.
+    /// Returns the valid ids of the users whom a chat message should @-mention. `sources` are the templates that
+    /// produce them, from the configuration key `field`. The id `all` is not returned, but sets `part.mentions.all` if
+    /// the service can mention everybody. A dropped id adds a warning to `part`.
     fn mentioned(&self, field: &str, sources: &[String], part: &mut Part) -> Vec<String> {
         let rendered = join(sources.iter().map(|source| self.field(field, source)), " ");
         let is_valid = |id: &str| id.chars().all(|c| c.is_ascii_alphanumeric() || "_-.@:+=/$".contains(c));
@@ -185,8 +186,8 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// Returns the plain list of alerts or the single line that is sent after the chat has refused the configured text,
-    /// shortened until `fits` accepts it. Returns `None` if this attempt sends the configured text.
+    /// Returns the built-in fallback text for a message that the chat has refused: a plain list of alerts, or a single
+    /// line. The text is shortened until `fits` accepts it. Returns `None` if this attempt sends the configured text.
     fn substitute_for_form(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> Option<String> {
         let markup = self.service.markup();
         let text = markup.escape(&SubstituteText::Alerts.in_form(self.notification)?);
@@ -200,8 +201,8 @@ impl<'a> Composer<'a> {
         Some(self.truncated(&text, 0, fits, part))
     }
 
-    /// Renders the default template for as many whole alerts as fit into a chat message. Leaving alerts out makes
-    /// nothing in the text false, because the default templates print no count of alerts.
+    /// Renders the default message template with as many alerts as fit into a chat message. The other alerts can safely
+    /// be left out, because the default templates print no alert count that would then be wrong.
     fn default_text(&self, fits: &dyn Fn(&str) -> bool, part: &mut Part) -> String {
         let alerts = self.notification.alerts.len();
         let most = self.alerts_wanted().min(ALERTS_MAX);

@@ -39,8 +39,8 @@ use crate::{
     net::settings::{HttpConfig, SecretSource, client::http_config, http::Http},
 };
 
-/// The key under which a group's chat thread id is stored in its notification log entry. `ROOM` is the key for the room
-/// that contains the thread.
+/// The key under which an alert group's notification log entry stores the id of its chat thread. The id of the thread's
+/// room is stored under `ROOM`.
 const THREAD: &str = "thread";
 const ROOM: &str = "room";
 
@@ -103,8 +103,8 @@ struct Chat {
     http: Arc<HttpConfig>,
     clock: Clock,
     pacers: Pacers,
-    /// The rate limiter that this integration used last. Rate limiters are looked up by URL, which may be in a file.
-    /// Asking this one first avoids reading that file for a notification that has to wait anyway.
+    /// The rate limiter that this integration used last. Finding the right limiter needs the webhook URL, which may
+    /// have to be read from a file. If this one says to wait, that read is skipped.
     last_pacer: Mutex<Option<Arc<Pacer>>>,
 }
 

@@ -40,8 +40,8 @@ const ROUND: Duration = Duration::from_millis(250);
 /// How long a new chat message waits for more notifications to join it before it is sent. The time covers the window in
 /// which notifications are admitted ([`ROUND`]) and their coordination with the peers.
 const GATHER: Duration = Duration::from_millis(500);
-/// The maximum time from admitting notifications to the moment at which the rate limit allows their request. If earlier
-/// requests are booked further ahead than this, the next admissions are postponed.
+/// The longest that notifications, once accepted for a chat message, should wait for the rate limit. If a backlog of
+/// requests would make them wait longer, accepting further notifications is postponed.
 const LAG_MAX: Duration = Duration::from_secs(1);
 /// The longest that a delivery attempt waits for the rate limit to allow its request. If the wait would be longer, the
 /// attempt fails. This also bounds the number of unsent messages.
@@ -56,8 +56,8 @@ const LEARNED_FOR: Duration = Duration::from_mins(30);
 /// The maximum number of notifications that are merged into one chat message. It is less than the number of attempts
 /// that one integration may run at once.
 const PARTS_MAX: usize = 50;
-/// The maximum number of alert groups in [`State::halves`], which remembers how refused messages were split for their
-/// retries.
+/// The maximum size of [`State::halves`]. When a chat refuses a merged message, it is retried as two halves, and that
+/// map remembers which alert group belongs to which half.
 const HALVES_MAX: usize = 1024;
 
 /// The result of sending a message. On success it has the id of the message's thread, if there is one.
@@ -104,19 +104,19 @@ struct MergeKey {
     half: Option<u64>,
 }
 
-/// A short time window before a request, in which notifications are admitted to the next chat message. Only those whose
-/// `key` equals the round's can join.
+/// A short time window in which notifications are collected for the next chat message. A notification can join only if
+/// it may share a message with the others, that is, if its [`MergeKey`] equals `key`.
 struct Round {
     until: Instant,
     key: MergeKey,
-    /// The rendered notifications that this round has admitted. They only serve to measure the message's size: each is
-    /// rendered again for sending, after the node has coordinated with its peers.
+    /// The notifications accepted so far for the next chat message, rendered only to measure the message's size. Each
+    /// is rendered again for sending, after the node has coordinated with its peers.
     parts: Vec<Arc<Part>>,
 }
 
-/// A chat message that is not sent yet, and that more notifications can still join. It holds only weak references to
-/// them and to its request; the delivery attempts own both. So a cancelled attempt withdraws its notification, and the
-/// request is cancelled when no attempt is left.
+/// A chat message that is not sent yet, so that more notifications can still be merged into it. It refers to its
+/// notifications and its request only weakly, because the waiting delivery attempts own them. Cancelling an attempt
+/// thus removes its notification, and cancelling all attempts cancels the request.
 struct OpenMessage {
     at: Instant,
     key: MergeKey,
@@ -166,9 +166,9 @@ impl Pacer {
         }
     }
 
-    /// Checks whether the rate limit lets notifications be admitted to a message now. If not, fails with the time at
-    /// which to ask again. Retries wait slightly longer than first attempts, so that alert groups that keep failing do
-    /// not use up the rate.
+    /// Checks whether the rate limit allows a notification to be accepted for a chat message now. If not, fails with
+    /// the time at which to check again. A retry waits slightly longer than a first attempt, so that failing alert
+    /// groups cannot crowd out the others.
     pub fn check_open(&self, is_retry: bool) -> Result<(), Instant> {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();
@@ -296,9 +296,9 @@ impl Pacer {
         outcome
     }
 
-    /// Updates the rate limiter with the `outcome` of a request. After a success, the groups of the notifications
-    /// `parts` may again be merged with any others. A rate-limit error pauses sending for as long as the service
-    /// demands.
+    /// Updates the rate limiter with the `outcome` of sending a message that held the notifications `parts`. A
+    /// rate-limit error pauses sending for as long as the service demands. A success lets alert groups that were kept
+    /// apart after a refusal ([`Pacer::split`]) share messages with any group again.
     fn record_outcome(&self, outcome: &SendResult, parts: &[Arc<Part>]) {
         let mut state = self.state.lock();
         let now = self.clock.monotonic();

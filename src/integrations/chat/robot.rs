@@ -36,7 +36,7 @@ pub(super) const WRONG_SIGNATURE: Cause = Cause::Denied("check secret, and this 
 pub(super) const NO_KEYWORD: Cause = Cause::Denied("put one of the robot's keywords into title");
 pub(super) const WRONG_IP: Cause = Cause::Denied("add this machine's public IP address to the robot's list");
 
-/// The meaning of a robot's error code.
+/// What an error code from a DingTalk, Feishu or WeCom chat bot means, such as a rate limit or denied access.
 pub(super) enum Cause {
     Busy,
     /// The rate limit was exceeded. The value is the time for which the robot accepts no message.
@@ -44,12 +44,13 @@ pub(super) enum Cause {
     /// The robot denies access. The value is advice for the operator.
     Denied(&'static str),
     MaybeMentions,
-    /// Any other code. The message's text may be the cause, since the services have dozens of codes for bad content.
+    /// An error code that is not recognised. The message's text may be the cause, since these chat services have dozens
+    /// of codes for bad content.
     Other,
 }
 
-/// Checks that `message_type` is one of the types `allowed` for the integration `name`. For the type `text`, also
-/// replaces the default template in `text` with one that has no markup.
+/// Checks that the configured `message_type` is one of `allowed`. `name` is the integration, such as `dingtalk`. If the
+/// type is plain `text` and the template `text` is the default one, replaces it with a default without markup.
 pub(super) fn check_type(name: &str, message_type: &str, allowed: &[&str], text: &mut String) -> Result<(), Stop> {
     if message_type == "text" && *text == format!("{{{{ template \"{name}.default.text\" . }}}}") {
         *text = default_template!("chat.default.text");
@@ -93,9 +94,9 @@ pub(super) async fn send(
     Err(refusal(cause, error, &response, status.err()))
 }
 
-/// Completes `error` for what the robot's error code means (`cause`): sets the failure reason, whether and when to
-/// retry, and advice for the operator. For an unknown code it prefers `status_error`, the error for a failing HTTP
-/// status.
+/// Builds the error for a message that a chat bot has refused. It adds to `error` the failure reason, retry timing and
+/// operator advice that suit `cause`. If the bot's error code is unknown and the HTTP status is a failure too,
+/// `status_error`, the error for that status, is used instead.
 fn refusal(cause: Cause, error: NotifyError, response: &Response, status_error: Option<NotifyError>) -> Refusal {
     let error = match cause {
         Cause::Busy => NotifyError { retry: true, reason: FailureReason::ServerError, ..error },

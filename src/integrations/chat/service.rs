@@ -21,7 +21,8 @@ use crate::{
     template::Markup,
 };
 
-/// A chat's limits, message format and API.
+/// Describes one chat service, such as DingTalk or Matrix: its size and rate limits, its markup, and how to send a
+/// message through its API.
 pub(super) trait Service: Send + Sync + 'static {
     fn name(&self) -> &'static str;
 

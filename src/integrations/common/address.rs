@@ -7,8 +7,8 @@ use crate::go::url::{Parts, escape_path};
 
 pub use crate::go::url::escape_segment;
 
-/// The length from which a path segment or query value of a URL is taken for a secret token, and is redacted from
-/// errors. Shorter ones are taken for ordinary words.
+/// The minimum length at which a URL's path segment or query value is treated as a secret token, and redacted from
+/// errors. Shorter ones are assumed to be ordinary words.
 const TOKEN_BYTES_MIN: usize = 16;
 
 /// Inserts `path`, which must be escaped already, between the path and the query of the URL `base`. Repeated slashes

@@ -86,7 +86,7 @@ pub fn reason_or_body(response: &Response, reason: &str) -> String {
     shortened(if reason.is_empty() { &body } else { reason }).to_owned()
 }
 
-/// Truncates `detail` to [`DETAIL_BYTES_MAX`] bytes.
+/// Truncates the text that an error message quotes from an HTTP response to [`DETAIL_BYTES_MAX`] bytes.
 fn shortened(detail: &str) -> &str {
     detail.get(..detail.floor_char_boundary(DETAIL_BYTES_MAX)).unwrap_or_default()
 }

@@ -63,9 +63,9 @@ pub fn inherit_text(own: &mut String, global: &String) {
     }
 }
 
-/// Copies a secret from the `global` section unless the integration sets its `own`. Each is a pair of inline value and
-/// file name. If `own` has either of the two, nothing is copied, because notifications could otherwise go to another
-/// account. Returns whether `own` has a secret afterwards.
+/// Copies a secret, such as an API key, from the `global` section into an integration's settings (`own`). Both are
+/// pairs of an inline value and a file name. Nothing is copied if the integration sets either one, because the global
+/// secret may belong to another account. Returns whether the integration now has a secret.
 pub fn inherit_secret(own: (&mut SecretText, &mut String), global: (&SecretText, &String)) -> bool {
     let (secret, file) = own;
     let (global_secret, global_file) = global;

@@ -20,8 +20,9 @@ pub enum Limit {
     JsonBytes(usize),
     /// A number of visible code points in HTML. Tags do not count, and an entity counts as one.
     Html(usize),
-    /// Like `Html`, but counted as Telegram does. Only `&lt;`, `&gt;`, `&amp;`, `&quot;` and numeric entities count as
-    /// one character, and in malformed markup every character counts. `bytes` limits the text including its markup.
+    /// A limit on the visible characters of HTML, as Telegram counts them. Only `&lt;`, `&gt;`, `&amp;`, `&quot;` and
+    /// numeric entities count as one character, and in malformed HTML the tags count too. `bytes` is a second limit, on
+    /// the size including markup.
     StrictHtml {
         runes: usize,
         bytes: usize,
@@ -144,8 +145,8 @@ pub fn largest<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, 
     found
 }
 
-/// Like [`largest`], but cheaper if the count is probably small. It first tries 16, 64, 256 and so on until a count
-/// does not fit, and then searches below that count.
+/// Finds the largest count in `1..=most` for which `fits` returns a value, like [`largest`], but is faster if that
+/// count is small. It tries 16, 64, 256 and so on until one fails, and then searches below it.
 pub fn largest_of_few<T>(most: usize, fits: impl Fn(usize) -> Option<T>) -> Option<(T, usize)> {
     let mut counts =
         std::iter::successors(Some(16_usize), |count| count.checked_mul(4)).take_while(|count| *count < most);

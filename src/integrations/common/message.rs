@@ -173,7 +173,8 @@ impl<'a> AlertWriter<'a> {
 #[derive(Default)]
 struct Pairs<'a> {
     known: Option<&'a Labels>,
-    /// For each label, the JSON that precedes its value: the closing quote of the previous value, and the label's name.
+    /// The cached JSON text to write before each label's value, such as `","job":"`. It closes the previous value and
+    /// holds the label's name.
     heads: Vec<String>,
 }
 

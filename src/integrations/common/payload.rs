@@ -46,8 +46,9 @@ fn read(text: String) -> Payload {
     }
 }
 
-/// Like [`render`], for the whole body of a request. Here a text that parses as a map becomes one even if it repeats a
-/// key, because no receiver expects a string as the body.
+/// Renders the templates in `value`, like [`render`], when `value` is a whole request body. A rendered text that parses
+/// as a YAML map always becomes a JSON object, even with duplicate keys, because no receiver expects a bare string as
+/// the body.
 ///
 /// # Errors
 /// Returns the first error of `render_text`.
@@ -61,9 +62,9 @@ pub fn render_body<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<
     }
 }
 
-/// Whether the rendered `text` is prose that only happens to parse as the YAML map `value`. An example is a line
-/// `Host: …` for each alert, of which the map would keep only the last. A text with braces or a YAML merge key is never
-/// prose.
+/// Whether a template's output `text` is meant as plain text, although it parses as the YAML map `value`. For example,
+/// one line `Host: …` per alert parses as a map that keeps only the last host. A text that starts with `{` or has a
+/// YAML merge key is always treated as a map.
 fn is_prose(text: &str, value: &Payload) -> bool {
     repeats_a_key(value) && !text.trim_start().starts_with('{') && !text.contains("<<:")
 }

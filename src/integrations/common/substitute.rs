@@ -14,8 +14,9 @@ const ALERTS_MAX: usize = 20;
 const REFUSED: &str = "The service refused the usual text.";
 /// The annotations that describe an alert in a sentence, in order of preference.
 const SUMMARY_ANNOTATIONS: [&str; 3] = ["summary", "description", "message"];
-/// The message fields that neither describe the problem nor add a recipient. A service may refuse any of them, so they
-/// are left empty in the last, one-line resend of a refused message ([`Form::Subject`]).
+/// The configuration keys of optional message fields that neither describe the problem nor add a recipient. After a
+/// service has refused a message repeatedly, the last try ([`Form::Subject`]) leaves them empty, in case one of them
+/// was the cause.
 const DISPENSABLE: [&str; 22] = [
     "actions",
     "author_icon",
@@ -48,11 +49,11 @@ pub enum SubstituteText {
     Subject,
     /// The field is replaced by one line for each alert, followed by the reason why the configured text is not used.
     Alerts,
-    /// The field is left empty if its template fails. When a refused message is resent in a plainer [`Form`], the field
-    /// keeps its configured text.
+    /// There is no fallback text: if the field's template fails, the field is left empty. If the service refuses the
+    /// message, the resend keeps the field as configured.
     Nothing,
-    /// The field is left empty if its template fails, and also in the last, one-line resend of a refused message
-    /// ([`Form::Subject`]).
+    /// The field is optional, and is left empty if its template fails. It is also left empty in the last try to send a
+    /// message that the service keeps refusing ([`Form::Subject`]).
     Dispensable,
 }
 

@@ -62,8 +62,9 @@ const DESCRIPTION_RUNES_MAX: usize = 32767;
 const RETRY_CODES: &[u16] = &[429];
 /// The name of the Jira field that restricts who can see an issue. If it is configured, no issue is written without it.
 const SECURITY: &str = "security";
-/// The issue fields that are never dropped from a request that Jira refuses. Jira requires the first three, and
-/// `security` keeps the issue private. A refused description is replaced by a plainer text instead.
+/// The issue fields that always stay when a request that Jira refused is repeated without the offending fields. Jira
+/// requires the first three, and `security` keeps the issue private. A refused description is replaced by a plainer
+/// text instead.
 const KEPT_FIELDS: [&str; 5] = ["project", "issuetype", "summary", "description", SECURITY];
 const DONE: &str = "done";
 /// The name under which a group's Jira issue key, such as `OPS-12`, is stored in its notification log entry.
@@ -448,8 +449,9 @@ impl Jira {
         self.call(&what, Method::POST, url, Some(body)).await.map(drop)
     }
 
-    /// Renders the fields of the Jira issue. The summary and the description are each included only if `written`
-    /// returns true for their settings. The configured `fields` override the generated ones.
+    /// Renders the fields of the Jira issue. The predicate `written` decides, from the settings of the summary and of
+    /// the description, whether to include each. Values from the configuration key `fields` override the generated
+    /// ones.
     fn fields(
         &self,
         render: &Render<'_>,

@@ -304,8 +304,8 @@ impl Notifier for OpsGenie {
     }
 }
 
-/// Adjusts the `error` of an update request that follows the successful creation of the OpsGenie alert. Part of the
-/// notification has been delivered by then, so "not sent" becomes "possibly delivered".
+/// Adjusts the `error` of a request that updates an OpsGenie alert just after creating it. The creation has already
+/// delivered the notification in part, so an error that says "nothing was sent" is changed to "possibly delivered".
 fn after_creation(error: NotifyError) -> NotifyError {
     match error.progress {
         Progress::NotSent => NotifyError { progress: Progress::Ambiguous, ..error },

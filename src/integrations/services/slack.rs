@@ -306,8 +306,8 @@ struct Slack {
     url: SecretSource,
 }
 
-/// The timeout for editing a group's old Slack message to "resolved", after a new incident got its own message. It is
-/// short, because the peers are told of the new message's delivery only after this edit.
+/// The timeout for marking a group's previous Slack message as resolved, after a new message was posted for new alerts.
+/// It is short, because this node reports the new message as delivered to its peers only after that edit.
 const PREVIOUS_EDIT_MAX: Duration = Duration::from_secs(3);
 /// The pause before retrying the edit that marks a group's old Slack message as resolved. Slack accepts about one
 /// message a second in a channel.
@@ -328,7 +328,7 @@ enum Target<'a> {
     Thread(FirstMessage<'a>),
 }
 
-/// The JSON response body.
+/// The JSON body of Slack's response to posting or editing a message.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Reply {

@@ -40,8 +40,8 @@ use crate::{
 const TEXT_RUNES_MAX: usize = 4096;
 const HTML_LIMIT: Limit = Limit::StrictHtml { runes: TEXT_RUNES_MAX, bytes: 32_768 };
 /// The maximum total size of the `<a>` tags in a message. Telegram refuses a message with about 9,500 bytes of
-/// formatting data (<https://github.com/tdlib/telegram-bot-api/issues/165>). The difference is left for bold text and
-/// the like.
+/// formatting data (<https://github.com/tdlib/telegram-bot-api/issues/165>). This limit is lower, to leave room for
+/// other formatting such as bold text.
 const LINK_BYTES_MAX: usize = 8500;
 
 structure! {
@@ -142,7 +142,7 @@ struct Reply {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ReplyParameters {
-    /// The number of seconds to wait before the next request.
+    /// The number of seconds that Telegram asks the bot to wait before its next request.
     retry_after: u32,
     /// The chat's new id, if the group has been upgraded to a supergroup.
     migrate_to_chat_id: Option<i64>,

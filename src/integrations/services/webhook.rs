@@ -140,8 +140,8 @@ impl Webhook {
     }
 }
 
-/// Returns the first firing alert if `max_alerts` cuts it off, that is, if it is not among the first `kept` alerts. The
-/// flag says whether the previous notification already listed it as firing.
+/// Handles a `max_alerts` limit that leaves only resolved alerts. If none of the first `kept` alerts is firing, returns
+/// the first firing alert after them, and whether the previous notification already listed it as firing.
 fn cut_firing(notification: &Notification, kept: usize) -> Option<(&Alert, bool)> {
     let (index, alert) =
         notification.alerts.iter().enumerate().find(|(_, alert)| !alert.resolved_at(notification.now))?;

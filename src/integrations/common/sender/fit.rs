@@ -83,8 +83,9 @@ impl Render<'_> {
         Ok(shortened.unwrap_or_else(|| max_length.cut(&all.text)))
     }
 
-    /// Renders `source`, the template of a `field` that lists the alerts. If the template fails or its text was
-    /// refused, returns a built-in fallback text, and records which alerts that text leaves out.
+    /// Renders the message `field` that lists the alerts, from its template `source`. If the template fails, or the
+    /// service has refused its output before, returns a built-in list instead. Alerts that this list omits are recorded
+    /// in the notification.
     ///
     /// # Errors
     /// Fails like [`Render::text`].

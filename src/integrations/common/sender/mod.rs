@@ -125,8 +125,8 @@ impl Sender {
         self
     }
 
-    /// Declares that the service can be told to ignore markup. When a refused message is resent as plain text
-    /// (`Form::Plain`), it then keeps its configured texts instead of getting built-in ones.
+    /// Declares that the receiving service has an option to show a text without interpreting its markup. If it refuses
+    /// a message, the plain-text resend (`Form::Plain`) then keeps the configured texts instead of using built-in ones.
     #[must_use]
     pub fn with_plain_mode(mut self) -> Self {
         self.rules.has_plain_mode = true;
@@ -141,8 +141,9 @@ impl Sender {
         self
     }
 
-    /// Declares that `field` is the message's one-line subject, so that its fallback text is one line that names the
-    /// group. This is needed only if `SubstituteText::of` does not know the field's name.
+    /// Names the configuration key `field` that holds the message's subject. If its template fails, it is replaced by
+    /// one line that names the alert group. This call is needed only for keys that `SubstituteText::of` does not
+    /// recognise.
     #[must_use]
     pub fn with_subject(mut self, field: &'static str) -> Self {
         self.rules.subject = Some(field);

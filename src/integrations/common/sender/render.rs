@@ -97,9 +97,9 @@ impl Render<'_> {
         self.note_degradation(format!("{} does not take {value:?} as {field}", self.integration));
     }
 
-    /// Lets the message go out without a field whose template has failed. `field` is the result of rendering it; an
-    /// error is logged, marks the delivery as degraded, and becomes `None`. Use it where this message can do without a
-    /// field that is otherwise required ([`super::Sender::requiring`]).
+    /// Turns the failure to render a message field into `None`, so that the message is sent without that field. The
+    /// error is logged, and the delivery counts as degraded. Use it for a field that is normally required
+    /// ([`super::Sender::requiring`]), but not in this message.
     pub fn optional<T>(&self, field: Result<T, NotifyError>) -> Option<T> {
         match field {
             Ok(value) => Some(value),
@@ -121,8 +121,8 @@ impl Render<'_> {
         }
     }
 
-    /// Logs, and records in the notification, that updating an incident's text at the service failed with `error`. The
-    /// delivery counts as degraded but not as failed, because the incident is open or closed as it should be.
+    /// Logs, and records in the notification, that the service did not update the text of an existing incident. The
+    /// delivery counts as degraded rather than failed, because opening or closing the incident is not affected.
     pub fn note_failed_update(&self, error: NotifyError) {
         let integration = self.integration;
         let error = self.hide(error);
@@ -138,8 +138,8 @@ impl Render<'_> {
         self.notification.note_shortened();
     }
 
-    /// Whether this is the last, one-line [`Form`] of the message, tried after the service has refused both the
-    /// configured and the plain text. The caller should then omit every optional field.
+    /// Whether this attempt sends only a one-line fallback message, because the service has refused both the configured
+    /// text and a plain list of alerts (see [`Form`]). The caller should then omit every optional field.
     #[must_use]
     pub fn is_last_form(&self) -> bool {
         self.notification.form == Form::Subject

@@ -177,7 +177,8 @@ pub fn secret_header(field: &str, text: &str) -> Result<HeaderValue, BuildError>
 /// Describes where and why the `template` of a secret failed, without revealing the secret. The original `error` may
 /// quote the template or a value derived from it, so only known phrases are copied from it.
 fn without_secret(error: &TemplateError, template: &str) -> String {
-    /// The phrases of an error that are followed by the name of a field or function, which is safe to show.
+    /// Phrases in a template error that are followed by the name of a field or function. That name reveals no secret,
+    /// so it may be shown.
     const NAMING: [&str; 4] = [
         "can't evaluate field ",
         "nil pointer evaluating interface {}.",

@@ -21,8 +21,8 @@ pub fn is_document(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<&RawValue>(text).is_ok()
 }
 
-/// How to shorten an oversized JSON document: how much of each array and string to keep, and how to find what follows
-/// the list of alerts.
+/// The settings for shortening a message that is an oversized JSON document. They say how many bytes of each array and
+/// string to keep, and how to recognise a footer after the list of alerts.
 #[derive(Clone, Copy)]
 pub(super) struct Cut<'a> {
     /// The approximate number of bytes to keep of each array and string.
@@ -30,9 +30,9 @@ pub(super) struct Cut<'a> {
     pub count_after_alerts: CountAfterAlerts<'a>,
 }
 
-/// Returns the rendered JSON document `text` with its long arrays and strings shortened. `reversed` is the same
-/// template's output for the alerts in reverse order. Comparing the two shows what follows the list of alerts, which is
-/// kept.
+/// Shortens the long arrays and strings in `text`, a JSON document rendered from a template. A footer after the list of
+/// alerts is kept. It is found by comparing `text` with `reversed`, the same template's output for the alerts in
+/// reverse order.
 pub(super) fn pruned(text: &str, reversed: &str, cut: Cut<'_>) -> String {
     prune(text.trim(), reversed, cut, 0)
 }
@@ -92,9 +92,9 @@ fn prune_array(value: &str, reversed: &str, cut: Cut<'_>, depth: usize) -> Optio
     Some(format!("[{}]", kept.join(",")))
 }
 
-/// Returns the index in the JSON array `items` at which the footer starts: the last items, which follow the list of
-/// alerts and survive shortening. `others` is the same array rendered with the alerts in reverse order; a footer is
-/// equal in both.
+/// Returns the index at which the footer begins in `items`, a rendered JSON array that lists alerts. The footer is kept
+/// when the array is shortened. It is found by comparison with `others`, the same array rendered with the alerts in
+/// reverse order.
 fn list_end(items: &[&RawValue], others: &[&RawValue], cut: Cut<'_>) -> usize {
     let pairs = items.iter().rev().zip(others.iter().rev()).take(PARTS_MAX);
     let shared = pairs.take_while(|(item, other)| item.get() == other.get());

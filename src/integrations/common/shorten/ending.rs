@@ -31,8 +31,8 @@ static MENTION: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(&forms.join("|")).ok()
 });
 
-/// A function that takes the last lines, words or items of a text, in reverse order. It returns how many of them come
-/// after the list of alerts.
+/// A function that measures the footer of a rendered message. It takes the message's last lines, words or JSON items,
+/// the last one first, and returns how many of them come after the list of alerts.
 pub(super) type CountAfterAlerts<'a> = &'a dyn Fn(&[&str]) -> usize;
 
 /// The part of a text after its list of alerts, which is kept when the list is cut.
@@ -43,8 +43,9 @@ pub(super) struct Ending {
     pub text: String,
 }
 
-/// Finds what the template wrote after its list of alerts in `text`, and returns as much of that ending as `is_short`
-/// accepts. `reversed` is the template's output for the alerts in reverse order, which has the same ending.
+/// Finds the footer of the rendered message `text`: what its template wrote after the list of alerts. Returns as much
+/// of the footer as the length check `is_short` allows. `reversed` is the same template rendered with the alerts in
+/// reverse order, so it ends in the same footer.
 pub(super) fn find(
     syntax: Syntax,
     text: &str,
@@ -97,8 +98,8 @@ fn last_bytes(text: &str) -> &str {
     &text[text.floor_char_boundary(text.len().saturating_sub(BYTES_MAX))..]
 }
 
-/// Compares `own` and `other` line by line from the end, and returns the lines of `own` until one differs, the last
-/// line first. The order of the words within a line is ignored.
+/// Returns the trailing lines that the texts `own` and `other` have in common, the last line first. Lines with the same
+/// words in a different order count as equal, and are returned as `own` has them.
 fn shared_lines<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     let pairs = lines_from_end(own).zip(lines_from_end(other)).take(PARTS_MAX);
     let shared = pairs.take_while(|(line, other_line)| sorted_words(line) == sorted_words(other_line));
@@ -111,8 +112,9 @@ fn shared_words<'t>(own: &'t str, other: &str) -> Vec<&'t str> {
     pairs.take_while(|(word, other_word)| word == other_word).map(|(word, _)| word).collect()
 }
 
-/// Returns how many bytes at the end of `text` to keep when its list of alerts is cut. `parts` are the lines or words
-/// after that list, the last one first. They are kept as long as `is_short` accepts the result.
+/// Returns the size in bytes of the footer to keep when the list of alerts in the message `text` is shortened. `parts`
+/// are the footer's lines or words, the last one first. The footer grows from the end for as long as the length check
+/// `is_short` passes.
 fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> usize {
     let mut start = text.len();
     let mut length = 0;
@@ -131,8 +133,8 @@ fn kept_length(text: &str, parts: &[&str], is_short: impl Fn(&str) -> bool) -> u
     length
 }
 
-/// Returns the words of `line` in sorted order. A line that names the owners of all alerts then compares equal however
-/// the alerts are ordered. A word such as `a-1.2` is not split, because the order within it matters.
+/// Splits `line` into words and sorts them, so that lines can be compared regardless of word order. For example,
+/// `@ann @bob` then equals `@bob @ann`. A word such as `a-1.2` stays whole.
 fn sorted_words(line: &str) -> Vec<&str> {
     let mut words: Vec<&str> = line.split(|c: char| c.is_whitespace() || ",<>".contains(c)).collect();
     words.sort_unstable();

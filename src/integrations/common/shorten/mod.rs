@@ -49,8 +49,8 @@ pub struct Shortener<'a> {
     /// template fails.
     pub render: &'a dyn Fn(&Data, usize) -> Option<Rendered>,
     pub fits: &'a dyn Fn(&str) -> bool,
-    /// The most bytes of the original text that are worth trying to keep. The search for a version that fits starts
-    /// here.
+    /// An upper bound on how many bytes of an overlong text can fit the service's limit. The search for the longest
+    /// version that fits starts at this size.
     pub bytes_max: usize,
     pub syntax: Syntax,
     pub alerts_url: &'a str,
@@ -63,8 +63,9 @@ pub fn affordable_bytes(notification: &Notification) -> usize {
 }
 
 impl Shortener<'_> {
-    /// Shortens `all`, the template's output for all alerts, to the service's limit. The new alerts are moved to the
-    /// front, so that they survive. Returns `None` if not even the closing remark with the number of alerts fits.
+    /// Shortens `all`, a template's output for all alerts, to the receiving service's size limit. Newly firing alerts
+    /// are listed first, so that they are not cut off. A remark such as "12 alerts in all" is appended; returns `None`
+    /// if not even that fits.
     #[must_use]
     pub fn shorten(&self, all: &Rendered) -> Option<String> {
         if self.notification.has_new_first() {
@@ -156,8 +157,8 @@ impl Shortener<'_> {
         document.or_else(|| self.naming_firing(names, |total| self.beginning_before(text, "", total)))
     }
 
-    /// Builds a shortened text with `write`, which takes a closing remark such as "12 alerts in all". If the result
-    /// shows no firing alert, builds it again with a remark that also names some firing alerts.
+    /// Builds a shortened message by calling `write` with a closing remark such as "12 alerts in all". If shortening
+    /// has removed every firing alert from the message, calls it again with a remark that also names some of them.
     fn naming_firing(&self, names: &Names<'_>, write: impl Fn(&str) -> Option<String>) -> Option<String> {
         let shortened = write(&self.total())?;
         if !names.lacks_firing(&shortened) {
@@ -166,8 +167,9 @@ impl Shortener<'_> {
         write(&self.total_with_names(names)).or(Some(shortened))
     }
 
-    /// Makes room for the firing alerts by rendering the template with fewer resolved ones, for a template that lists
-    /// the resolved alerts first. Returns `None` if dropping alerts changes another line of `text`, such as a count.
+    /// Shortens the message `text` by rendering its template again with fewer resolved alerts. This helps if the
+    /// template lists resolved alerts first, so that truncation would cut off the firing ones. Returns `None` if that
+    /// changes other lines of the message, such as a count of alerts.
     fn with_fewer_resolved(&self, text: &str, ending: &Ending, names: &Names<'_>) -> Option<String> {
         let firing = self.firing();
         let most = (firing + RESOLVED_KEPT_MAX).min(self.notification.alerts.len().saturating_sub(1));
@@ -185,8 +187,8 @@ impl Shortener<'_> {
         })
     }
 
-    /// Builds a shortened text from as much of the start of `text` as fits, then the template's closing lines `ending`,
-    /// then a remark with the alert count `total` and a link. Returns `None` if nothing fits.
+    /// Builds a shortened message from three pieces: as much of the start of `text` as fits, the template's footer
+    /// `ending`, and a remark with the alert count `total` and a link. Returns `None` if nothing fits.
     fn beginning_before(&self, text: &str, ending: &str, total: &str) -> Option<String> {
         let gap = if ending.is_empty() { String::new() } else { format!("{0}…{0}", self.syntax.line_break()) };
         let note = self.syntax.note(&format!("… {total}. See more"), self.alerts_url);
@@ -217,8 +219,9 @@ impl Shortener<'_> {
         })
     }
 
-    /// Shortens a JSON message by rendering its template with fewer alerts, for when the full output cannot be cut.
-    /// Counts in the result then cover only those alerts, so a remark says how many of the `total` it covers.
+    /// Shortens a JSON message by rendering its template with fewer alerts. This is the fallback if the full output
+    /// cannot be cut. A remark such as "covers only 5 of 12" is added, because any counts in the message are now too
+    /// low. `total` is the text for the full count.
     fn document_of_fewer(&self, total: &str) -> Option<String> {
         let attempt = |count| {
             let rendered = (self.render)(&self.data.with_first(count), FIELD_BYTES_MAX)?;

@@ -21,8 +21,8 @@ const SEARCHED_BYTES_MAX: usize = 256 << 10;
 const NAME_LABELS_MAX: usize = 3;
 const NAME_RUNES_MAX: usize = 80;
 
-/// The labels and annotations whose values differ between the alerts of a notification. By these values an alert can be
-/// recognised in a rendered text.
+/// Tells which alerts a rendered message mentions. It holds the labels and annotations whose values differ between the
+/// notification's alerts, such as `instance`, and searches the message for those values.
 pub(super) struct Names<'a> {
     notification: &'a Notification,
     labels: Vec<Field<'a>>,
@@ -104,8 +104,8 @@ impl<'a> Names<'a> {
         closest
     }
 
-    /// Returns copies of the alerts in which the values that differ between alerts are masked: letters become `x`, and
-    /// digits `9`. Rendering these shows which lines of a text depend on a particular alert.
+    /// Returns copies of the alerts with dummy values in the labels and annotations that tell them apart: letters
+    /// become `x`, and digits `9`. Rendering a template with the copies shows which lines depend on a particular alert.
     pub fn disguised(&self) -> Vec<Alert> {
         let disguise = |alert: &Alert| Alert {
             labels: disguised(&alert.labels, &self.labels),

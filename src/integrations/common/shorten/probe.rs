@@ -16,7 +16,7 @@ use crate::{alert::Alert, integrations::Notification};
 pub(super) struct Probe<'a> {
     shortener: &'a Shortener<'a>,
     names: &'a Names<'a>,
-    /// The template's output for all alerts, unaltered, with which the trial renderings are compared.
+    /// The rendered message that is being examined. It is compared with the same template's output for altered alerts.
     text: &'a str,
     /// The words of the template's output when the alerts' identifying values are masked ([`Names::disguised`]). A line
     /// that also occurs here is not about a particular alert. Computed on first use.
@@ -28,8 +28,8 @@ impl<'a> Probe<'a> {
         Probe { shortener, names, text, disguised: OnceCell::new() }
     }
 
-    /// Returns how many of `parts` come after the list of alerts. `parts` are the last lines, words or items of the
-    /// text, in reverse order.
+    /// Returns how many of `parts` belong to a rendered message's footer, which follows its list of alerts. `parts` are
+    /// the message's last lines, words or JSON items, the last one first.
     pub fn count_after_alerts(&self, parts: &[&str]) -> usize {
         // Most endings have no word of any alert, and need no further rendering.
         if self.names.closest_to(&without_mentions(&parts.join(" "))).is_empty() {
@@ -45,9 +45,9 @@ impl<'a> Probe<'a> {
         parts.len()
     }
 
-    /// Returns the alerts that `part`, a line, word or item of the rendered text, is about. Returns none if the
-    /// template also writes `part` when the alerts' values are masked. That rules out a count that happens to equal a
-    /// label value.
+    /// Returns the alerts whose label or annotation values appear in `part`, a line, word or JSON item of a rendered
+    /// message. Returns none if the template still writes `part` after those values are replaced by dummies. That rules
+    /// out chance matches, such as a count that equals a label value.
     fn alerts_named_by(&self, part: &str) -> Vec<&'a Alert> {
         let disguised = self.disguised.get_or_init(|| self.words_for(self.names.disguised()).unwrap_or_default());
         if disguised.contains(&words(part)) {
@@ -56,9 +56,9 @@ impl<'a> Probe<'a> {
         self.names.closest_to(&without_mentions(part))
     }
 
-    /// `parts` are the lines after the one that identifies the `named` alerts, the last line first. Returns how many of
-    /// them still describe those alerts, rather than being a footer. The test is to render those alerts twice: a line
-    /// about them then occurs more often.
+    /// Counts the lines that continue the last entry in a rendered list of alerts, to tell them from the footer. That
+    /// entry is about the alerts `named`, and `parts` are the lines after it, the last one first. The template is
+    /// rendered again with `named` listed twice: lines of the entry then repeat, but footer lines do not.
     fn count_belonging_to(&self, named: &[&Alert], parts: &[&str]) -> usize {
         let alerts = self.shortener.notification.alerts.iter().chain(named.iter().copied());
         let Some(twice) = self.words_for(alerts.cloned().collect()) else { return parts.len() };

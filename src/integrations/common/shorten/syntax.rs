@@ -6,8 +6,8 @@ use crate::template::{Markup, html_escaped, url_length};
 /// The maximum nesting depth of markup that is tracked. Deeper markup is not closed at a cut.
 const DEPTH_MAX: usize = 64;
 const LINE_ENDS: [&str; 8] = ["\n", "<br>", "<br/>", "<br />", "</p>", "</li>", "</tr>", "</div>"];
-/// The HTML elements for which no end tag is added when a text is truncated. They either have none, or must also
-/// enclose the remark that is appended to the truncated text.
+/// The HTML elements that are not closed when a text is truncated. Some have no end tag. The others must stay open, so
+/// that the remark about omitted alerts can be appended inside them.
 const NEVER_CLOSED: [&str; 13] =
     ["area", "base", "body", "br", "col", "hr", "html", "img", "input", "link", "meta", "source", "wbr"];
 /// The HTML elements that the next start tag of the same name closes implicitly.

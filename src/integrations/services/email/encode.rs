@@ -158,8 +158,8 @@ pub(super) fn push_header(out: &mut String, name: &str, value: &str) {
     out.push_str("\r\n");
 }
 
-/// Returns the offset at which to break the overlong header `line`. It is the last space within the length limit that
-/// has visible text both after it and between `from` and it.
+/// Returns the offset of the space at which to fold an overlong mail header `line`. It picks the last space within the
+/// length limit that leaves neither half blank. Text before the offset `from` does not count as content.
 fn fold_position(line: &str, from: usize) -> Option<usize> {
     let bytes = line.as_bytes();
     let visible = |at: usize| bytes.get(at).is_some_and(|b| !matches!(b, b' ' | b'\t'));

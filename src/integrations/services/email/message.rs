@@ -37,7 +37,8 @@ pub(super) struct Message {
     pub is_whole: bool,
     /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
-    /// The notification's record of how its delivery fell short. Recipients that the server rejects are added to it.
+    /// Collects the ways in which the mail was not delivered as configured. Recipients that the server rejects are
+    /// recorded here.
     pub degradations: Degradations,
 }
 
@@ -238,8 +239,8 @@ impl Writer<'_> {
         Part { is_html, body }
     }
 
-    /// Shortens the mail's text and HTML `parts` to a total of `budget` encoded bytes. Each may use half of that, plus
-    /// whatever the other does not need.
+    /// Shortens the mail's plain-text and HTML `parts` until they take at most `budget` bytes together, once encoded.
+    /// Each part gets half of that size, plus whatever the other part leaves unused.
     fn fit(&self, parts: &mut [Part], budget: usize) {
         let sizes: Vec<usize> = parts.iter().map(|part| quoted_printable_length(&part.body.text)).collect();
         let total: usize = sizes.iter().sum();
@@ -267,8 +268,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Returns the text of `part` shortened to `budget`, or `None` if that is impossible. `size` is its current size.
-    /// Both are numbers of quoted-printable bytes.
+    /// Shortens one `part` of a mail, its plain text or its HTML, from `size` bytes to at most `budget` bytes. Both
+    /// sizes are measured after quoted-printable encoding. Returns `None` if that is impossible.
     fn shortened(&self, part: &Part, size: usize, budget: usize) -> Option<String> {
         let Inputs { templates, notification, .. } = *self.inputs;
         if !notification.has_new_first() {

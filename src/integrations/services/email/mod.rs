@@ -285,8 +285,9 @@ struct Email {
 
 /// The maximum number of times that a mail is composed again with fewer alerts, after the server found it too large.
 const SHORTENED_MAX: usize = 4;
-/// The waits before each unchanged resend of a refused mail. They outlast a per-second rate limit. They are short
-/// because they also delay the plainer fallback for a mail that a content filter really refuses.
+/// How long to wait before each resend of a mail that the server refused, in case the cause was a per-second rate
+/// limit. The waits are short, because the cause may be a content filter, and the plain-text fallback is tried only
+/// afterwards.
 const WAITS_AFTER_REFUSAL: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 impl Email {
@@ -354,8 +355,8 @@ impl Email {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
 
-    /// Sends `message`. If the server refuses it as a content filter would, sends it again unchanged after short waits.
-    /// A passing fault looks the same, and should not cause the mail to be replaced by a plainer fallback.
+    /// Sends `message`. If the server reads the mail and then refuses it, resends it unchanged after short waits. The
+    /// cause may be a temporary fault rather than a content filter, and then no simplified fallback mail is needed.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {

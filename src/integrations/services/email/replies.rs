@@ -8,8 +8,9 @@ const LINE_BYTES_MAX: usize = 32 * 1024;
 /// The length to which a line is truncated, because lettre refuses lines over 1,000 bytes.
 const KEPT_BYTES_MAX: usize = 900;
 
-/// A control character that is inserted into a reply's text when its code has to be replaced by one that lettre can
-/// parse. The server's real code follows the character, so that it can be restored.
+/// A control character that marks the server's real SMTP code inside a reply's text. The SMTP library lettre cannot
+/// parse some codes, so they are swapped for known ones. The real code is saved after this character, to be restored
+/// later.
 const REAL_CODE: char = '\x1a';
 
 /// A buffer that normalises the server's reply lines before lettre reads them.

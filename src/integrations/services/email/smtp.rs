@@ -70,7 +70,7 @@ enum Cause {
     Broken(String),
     #[error("no answer within {} s", .0.as_secs())]
     Timeout(Duration),
-    /// The client has given up, for example because it cannot authenticate.
+    /// This SMTP client has aborted the session itself, for example because it cannot authenticate.
     #[error("{0}")]
     Client(String),
     /// The mail exceeds the server's size limit. The value is that limit in bytes.

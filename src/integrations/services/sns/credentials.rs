@@ -117,7 +117,8 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
 pub(super) struct Provider<'a> {
     /// The HTTP client for requests to STS.
     pub sender: &'a Sender,
-    /// The HTTP client for the metadata services. It uses no proxy and no configured headers.
+    /// The HTTP client that fetches credentials from AWS's container and EC2 metadata services. It uses no proxy and no
+    /// configured headers.
     pub local: &'a Sender,
     pub settings: &'a SigV4,
     pub environment: &'a Environment,

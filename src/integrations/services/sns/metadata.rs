@@ -98,7 +98,8 @@ impl Provider<'_> {
     }
 }
 
-/// Whether credentials may be fetched from `url`. Plain HTTP is allowed only to loopback and the container endpoints.
+/// Whether AWS credentials may be fetched from `url`. Plain HTTP is allowed only to loopback and to the fixed addresses
+/// at which ECS and EKS serve credentials to containers.
 fn is_safe_endpoint(url: &str) -> bool {
     const NEAR: [&str; 3] = ["169.254.170.2", "169.254.170.23", "fd00:ec2::23"];
 

@@ -62,7 +62,7 @@ const TRIES_MAX: u32 = 3;
 /// The maximum random backoff before a throttled SNS request is repeated within one attempt. It doubles for the next
 /// repeat.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// Error codes for throttling.
+/// The error codes with which AWS says that it is throttling requests.
 const BUSY: [&str; 7] = [
     "Throttling",
     "ThrottlingException",
