@@ -213,7 +213,7 @@ fn event_recorder(file: &observe::EventRecorder) -> EventRecorderConfig {
     }
 }
 
-/// Returns `given` if it is above zero, and `default` otherwise.
+/// Converts a configured count, such as a number of workers. Returns `default` if `given` is zero or negative.
 fn count(given: i64, default: usize) -> usize {
     usize::try_from(given).ok().filter(|count| *count > 0).unwrap_or(default)
 }

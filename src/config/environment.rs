@@ -27,8 +27,8 @@ pub type Environment = fn(&str) -> Option<String>;
 /// The environment of this process.
 pub const PROCESS: Environment = |name| std::env::var(name).ok();
 
-/// The minimum length in bytes from which a variable's value is masked inside other text. A shorter value is masked
-/// only where it stands alone, because it would match almost any text.
+/// The minimum length at which an environment variable's value is masked even as a substring of other text. A shorter
+/// value would match almost anywhere, so it is masked only where it stands alone.
 const PART_BYTES_MIN: usize = 4;
 
 #[allow(clippy::expect_used, reason = "a constant")]
@@ -40,9 +40,9 @@ pub fn lacks_variable(text: &str, environment: Environment) -> bool {
     Tree::parse(text).is_ok_and(|mut tree| Expansion::default().apply(&mut tree, environment).is_err())
 }
 
-/// Finds the configuration values among `places` that seem to use an environment variable but will not be expanded, and
-/// returns each with a warning. `is_expanding` says whether `--config.expand-env` is on. Only names in capitals count,
-/// because messages may quote shell commands and the variables of dashboards.
+/// Finds configuration values that look like references to environment variables but will not be expanded, and returns
+/// each with a warning. `places` are the file's keys and values, and `is_expanding` is `--config.expand-env`. Only
+/// upper-case names are reported, because message texts may contain shell or dashboard variables.
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
     places.iter().filter_map(move |place| {
         let value = place.value.as_str();
@@ -275,7 +275,8 @@ impl Expansion {
         ConfigError::Invalid { message, faults }
     }
 
-    /// Wraps `notifier`, so that the variables' values are masked in its errors.
+    /// Wraps `notifier`, so that its errors do not reveal the values of environment variables used in the
+    /// configuration.
     #[must_use]
     pub fn around(self: &Arc<Self>, notifier: Arc<dyn Notifier>) -> Arc<dyn Notifier> {
         if self.variables.is_empty() { notifier } else { Arc::new(Hiding(notifier, Arc::clone(self))) }

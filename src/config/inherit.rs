@@ -17,9 +17,9 @@ use crate::{
     net::settings::{http::Http, paths::join},
 };
 
-/// Lets the integrations of `file` inherit from `global`, and resolves relative paths against `dir`. Returns errors for
-/// missing or contradictory settings. `known` has the errors found earlier, and blocks with one of those are not
-/// reported again.
+/// Fills in the integrations' unset settings in `file` from `global`, and resolves relative paths against `dir`.
+/// Returns errors for missing or contradictory settings. A block that already has an error in `known`, the errors of
+/// earlier checks, is not reported again.
 pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
     let is_faulty = |path: &str| known.iter().any(|fault| fault.is_within(path));
     let global = file.global.get_or_insert_with(|| Box::new(Global::initial()));

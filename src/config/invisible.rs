@@ -51,9 +51,9 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     ConfigError::Invalid { message, faults }
 }
 
-/// Looks for an invisible character that may have caused the configuration error `fault`, and returns a remark to
-/// append to its message. It checks the error's own line first. Then it checks the definitions of names if a name is
-/// undefined, or the indentation of all lines after a syntax error.
+/// Looks for an invisible character that may have caused the configuration error `fault`, and returns a remark about
+/// it. The line of the error is searched first. For an undefined name, the lines that define names are searched next;
+/// for a syntax error, the indentation of every line.
 fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String> {
     let at = |number: u32| {
         let line = lines.get((number as usize).checked_sub(1)?)?;

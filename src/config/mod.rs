@@ -80,7 +80,8 @@ pub struct Loaded {
     /// The hash of the text of the configuration file and of `--config.extra-file`. It is exported as the metric
     /// `alertmanager_config_hash`.
     pub hash: u64,
-    /// The hash of the main file alone, without `--config.extra-file`, to compare with an Alertmanager's.
+    /// The hash of the main configuration file alone, without `--config.extra-file`. It can be compared with the
+    /// `alertmanager_config_hash` of a Prometheus Alertmanager.
     pub main_hash: u64,
     /// A message that names the keys in the main configuration file that only Carillon knows, and that Alertmanager
     /// would refuse. `None` if there are no such keys.
@@ -177,8 +178,9 @@ pub fn parse(text: &str, dir: &Path, options: &LoadOptions) -> Result<Loaded, Co
     parse_with_places(text, dir, options, |_, _| false).0
 }
 
-/// Like [`parse`], but also returns the keys of the file that the predicate `choice` selects, each with its path, its
-/// line and its value as written. The keys are returned for an invalid configuration too, as long as `text` is YAML.
+/// Parses and validates the configuration `text` like [`parse`], and also lists the YAML keys that the predicate
+/// `choice` selects. Each comes with its path, line and value as written. The list is returned even if validation
+/// fails, provided that `text` is valid YAML.
 pub fn parse_with_places(
     text: &str,
     dir: &Path,

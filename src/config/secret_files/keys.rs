@@ -42,8 +42,8 @@ pub struct Finder<'e> {
     found: Vec<SecretFile>,
 }
 
-/// Where a block of the configuration belongs: to which receiver, to the main or the extra configuration file, and
-/// whether it is in use. The secret files named in the block are reported with this context.
+/// The context of a block of settings that may name secret files: its receiver, the configuration file that it is in,
+/// and whether it is in use. Reports about those secret files include this context.
 #[derive(Clone, Copy, Default)]
 struct Owner<'a> {
     receiver: Option<&'a str>,

@@ -92,9 +92,9 @@ impl Hanging {
         threads.len() >= HANGING_MAX
     }
 
-    /// Calls `read` for each of the files `targets` on another thread, and returns the problems found. It gives up at
-    /// the first file that takes longer than `timeout`. While that file hangs, later calls skip it and so reach the
-    /// files after it.
+    /// Calls `read` on another thread for each file in `targets`, and returns the problems found. If one file takes
+    /// longer than `timeout`, the remaining files are not checked. Later calls skip that file while it still hangs, so
+    /// that the rest get checked then.
     fn faults(
         &self,
         targets: &[Target],

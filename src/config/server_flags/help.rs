@@ -24,8 +24,8 @@ enum Section {
     WithoutEffect,
 }
 
-/// The sections of `--help` with their titles. The first has the title of Alertmanager's only section, because a script
-/// may search the help for it.
+/// The sections of `--help`, with their titles. The first title is the same as in Alertmanager's `--help`, because
+/// scripts may search for it.
 const SECTIONS: [(Section, &str); 11] = [
     (Section::General, "Flags"),
     (Section::Configuration, "Configuration"),

@@ -100,8 +100,8 @@ pub struct WebOptions {
     pub access: AccessOptions,
     /// The maximum number of concurrent GET requests. 0 means the number of CPUs, but at least 8.
     pub get_concurrency: usize,
-    /// The maximum size of a request body in bytes. 0 means no limit, and with `None` it is derived from the memory
-    /// budget for alerts.
+    /// The maximum size of a request body in bytes, or 0 for no limit. With `None`, the limit is derived from
+    /// `--alerts.max-memory`.
     pub body_bytes_max: Option<u64>,
     /// The time limit for one request. Zero means no limit.
     pub timeout: Duration,

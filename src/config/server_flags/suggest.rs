@@ -67,7 +67,8 @@ fn is_known(name: &str) -> bool {
     FLAGS.iter().any(|flag| flag.name == name)
 }
 
-/// Returns the flags whose part after the last dot is the same as that of `name`.
+/// Returns the known flags that end in the same dot-separated component as the unknown flag `name`. For example,
+/// `http.timeout` finds `web.timeout`.
 fn with_same_end(name: &str) -> Vec<&'static str> {
     let end = name.rsplit('.').next();
     FLAGS.iter().map(|flag| flag.name).filter(|known| known.rsplit('.').next() == end).collect()
