@@ -50,9 +50,9 @@ pub enum Role {
     SendOnly,
     /// The role of a request that a trusted proxy forwarded without naming a user. Such a request may only read.
     Unnamed,
-    /// The role of a request that a trusted proxy forwarded without naming a user, if no `--web.may-silence` rule is
-    /// configured. The client may be Prometheus or a configuration reloader, so it may do everything except change
-    /// silences, which need an author.
+    /// The role of a request that a trusted proxy forwarded without a user name, when no `--web.may-silence` rule is
+    /// configured. Such a client may be Prometheus or a configuration reloader, so it may do almost everything. It may
+    /// not change silences, because they need an author.
     UnnamedSender,
 }
 

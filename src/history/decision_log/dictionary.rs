@@ -11,16 +11,16 @@ use xxhash_rust::xxh64::Xxh64;
 use super::model::Group;
 use crate::alert::{Fingerprint, Labels};
 
-/// The number of slots in the cache of label sets that were already written. It must be a power of two, like the two
-/// sizes below. The caches fit into the processor's cache, yet most label sets of ten thousand alerts are written only
-/// once.
+/// The number of slots in the cache of already written label sets. Like the other cache sizes, it is a power of two.
+/// The caches are small enough for the CPU cache, and large enough that few of 10,000 alerts' label sets are written
+/// twice.
 const SETS: usize = 1 << 15;
 const GROUPS: usize = 1 << 12;
 const NAMES: usize = 1 << 9;
 /// The value of an unused slot in a table of hashes. It is not 0, so that the system allocates the table's memory at
 /// the start, and not page by page while notifications are sent.
 const EMPTY: u64 = u64::MAX;
-/// The number of recently written lists of label names that are recognized without hashing their texts.
+/// How many recently written lists of label names are cached with their hash, to save computing the hash again.
 const RECENT: usize = 8;
 
 #[derive(Debug)]
@@ -68,7 +68,8 @@ struct WrittenGroup {
 }
 
 impl Groups {
-    /// Inserts the pair of `group` and `receiver`. Returns the hash that identifies the pair, and whether it is new.
+    /// Remembers that the aggregation `group` of `receiver` is written to the decision log. Returns the hash by which
+    /// decisions refer to the group, and `true` if the group was not in this cache yet.
     fn number(&mut self, group: &Arc<Group>, receiver: &Arc<str>) -> (u64, bool) {
         let spread = (Arc::as_ptr(group).addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let slot = usize::try_from(spread).unwrap_or(0) & (self.slots.len() - 1);
@@ -118,8 +119,9 @@ impl Written {
         }
     }
 
-    /// Forgets which lists of label names were written. This is called for every block, so that each block has its own
-    /// copy of the names. Otherwise one damaged block would make most label sets of the file unreadable.
+    /// Forgets which lists of label names were written. It is called at the start of each block, the checksummed unit
+    /// of a log file, so that each block has its own copy of the names. Otherwise one damaged block would make most
+    /// label sets of the file unreadable.
     pub fn clear_names(&mut self) {
         self.names.slots.fill(EMPTY);
         self.recent.clear();

@@ -84,9 +84,8 @@ impl Files {
         })
     }
 
-    /// Returns the file to append to. If `begins` is set, this is a new file with that start time, and otherwise the
-    /// newest file. An empty newest file is always reused, since each attempt on a failing disk would otherwise add a
-    /// file.
+    /// Returns the log file to append to: the newest one, or a new one if `begins` gives a start time for it. If the
+    /// newest file is empty, it is reused in either case. Otherwise a failing disk would gain a file at each attempt.
     pub fn last_or_new(&mut self, begins: Option<Time>, now: Time) -> File {
         if let Some(last) = self.list.back().filter(|last| begins.is_none() || last.bytes == 0) {
             return last.clone();
@@ -106,8 +105,8 @@ impl Files {
         }
     }
 
-    /// Takes out of the list the files that are too old, or that must go so that `extra_bytes` fit. Returns them,
-    /// oldest first, for the caller to delete. The last file always stays.
+    /// Removes log files from this list if they are too old, or to make room for `extra_bytes` more bytes. Returns
+    /// them, oldest first, for the caller to delete. The newest file always stays.
     pub fn expire(&mut self, extra_bytes: u64, now: Time) -> Vec<File> {
         let mut gone = Vec::new();
         while let Some(second) = self.list.get(1) {

@@ -9,7 +9,8 @@ const MAGIC: [u8; 4] = [0xCA, b'D', b'L', 1];
 const HEAD_BYTES: usize = 16;
 /// The maximum size of a block's content in bytes. A header with a larger length counts as damaged.
 pub const CONTENT_BYTES_MAX: usize = 4 << 20;
-/// The maximum number of invalid headers that are checked in one file. This limits the time that a crafted file costs.
+/// The maximum number of invalid block headers that are examined when a damaged log file is read. This limits the time
+/// that a crafted file costs.
 const FALSE_HEADS_MAX: usize = 256;
 
 /// Appends space for a block's header to `out`, and returns its offset for [`end`]. The caller appends the content.
@@ -29,7 +30,7 @@ pub fn end(out: &mut [u8], head: usize) {
     head.copy_from_slice(&[&MAGIC[..], &length.to_le_bytes(), &sum.to_le_bytes()].concat());
 }
 
-/// The intact blocks of a file.
+/// The result of scanning a log file: the blocks with a valid checksum, and how many bytes were damaged.
 #[derive(Debug, Default, PartialEq)]
 pub struct IntactBlocks<'a> {
     pub contents: Vec<&'a [u8]>,

@@ -20,9 +20,9 @@ pub struct Log {
     metrics: Arc<Metrics>,
     bytes_max: u64,
     files: Files,
-    /// Summaries of older files that a search has read, by file name. A summary saves reading its file again, but only
-    /// in a search for decisions older than the whole file. The newest file has no summary, nor has a file with more
-    /// than [`SUMMARY_REPEATS_MAX`] repetition counts for decisions in older files.
+    /// Lets a search for old decisions skip newer files without reading them again. By file name, it caches the file's
+    /// lowest decision id and its counts of repeated decisions from older files. The newest file is not cached, nor is
+    /// a file with more than [`SUMMARY_REPEATS_MAX`] such counts.
     summaries: HashMap<String, Summary>,
     /// Whether the last write failed.
     failing: bool,
@@ -38,8 +38,8 @@ struct Summary {
     repeats: Vec<Repeat>,
 }
 
-/// The maximum number of repetition counts that are cached in the [`Summary`] of a file. A file with more gets no
-/// summary, so searches read it from the disk each time.
+/// The maximum number of "decision X was repeated N times" entries that the in-memory [`Summary`] of a log file may
+/// hold. A file with more gets no summary, so searches read it from the disk each time.
 const SUMMARY_REPEATS_MAX: usize = 4096;
 
 impl Log {
@@ -103,8 +103,9 @@ impl Log {
         Some(records)
     }
 
-    /// Reads `file` like [`Log::read`], but may leave out the decisions whose id is `below` or higher. Each page of a
-    /// long search would otherwise decode all newer files again.
+    /// Reads `file` for a search that wants only decision ids less than `below`. If the file is known to have no such
+    /// ids, only its cached counts of repeated decisions are returned. Each page of a long search would otherwise
+    /// decode all newer files again.
     pub fn read_below(&mut self, file: &File, below: u64) -> Option<Records> {
         if let Some(summary) = self.summaries.get(&file.name()).filter(|summary| summary.first >= below) {
             let mut records = Records::default();

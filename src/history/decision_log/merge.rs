@@ -15,8 +15,8 @@ use crate::base::clock::Time;
 /// The position at which a page of decisions ended, and from which the next page continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cursor {
-    /// Where the next page continues in each node's log, by node name. It has only the node's decisions with an id
-    /// below this one.
+    /// For each node, by name, the decision id at which paging continues. The next page takes only smaller ids from
+    /// that node.
     below: BTreeMap<Arc<str>, u64>,
     /// The time at which the previous page ended. A node without an id in this cursor, such as one that did not answer
     /// before, continues with its decisions at or before this time.
@@ -43,8 +43,9 @@ impl Cursor {
         Cursor { below, until: Time::UNIX_EPOCH }
     }
 
-    /// Returns the bound for the next page of `node`: either the id that its decisions must be below, or, if the cursor
-    /// has no id for the node, the latest time that they may have. Exactly one of the two is `Some`.
+    /// Returns where paging continues in the decision log of `node`. Usually this is `(Some(id), None)`: continue with
+    /// smaller ids. For a node that the cursor does not know, it is `(None, Some(time))`: continue with decisions at or
+    /// before that time.
     #[must_use]
     pub fn of(&self, node: &str) -> (Option<u64>, Option<Time>) {
         match self.below.get(node) {

@@ -78,8 +78,8 @@ use crate::{
 const WRITE_DELAY: Duration = Duration::from_secs(1);
 /// The size of the queue in bytes above which the writer does not wait for [`WRITE_DELAY`].
 const BATCH_BYTES: usize = 256 << 10;
-/// Once this many bytes of decisions wait to be written, a burst is assumed, and their buffer grows to [`SPARE_MAX`]
-/// bytes in one step.
+/// The size in bytes of unwritten decisions that indicates a burst. At this size, the queue's buffer grows to
+/// [`SPARE_MAX`] bytes in one step.
 const BURST_BYTES: usize = 16 << 10;
 /// The size in bytes of the buffer that is reserved for a burst of decisions, and kept for reuse.
 const SPARE_MAX: usize = 1 << 20;
@@ -90,9 +90,9 @@ const QUEUE_BYTES_MAX: usize = 8 << 20;
 const BLOCK_BYTES: usize = 128 << 10;
 /// The time between two clean-ups, which remove old log files and the counters of decisions that no longer repeat.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
-/// The number of runs (series of equal decisions) above which finished ones are removed more often, every
-/// [`BUSY_CLEAN_UP_INTERVAL`]. After an alert storm, they would otherwise keep the allocator from releasing the memory
-/// around them.
+/// The log keeps a counter for each decision that may repeat. With more counters than this, unused ones are removed
+/// more often, every [`BUSY_CLEAN_UP_INTERVAL`]. After an alert storm, they would otherwise keep the allocator from
+/// releasing memory.
 const MANY_RUNS: usize = 1024;
 const BUSY_CLEAN_UP_INTERVAL: Duration = Duration::from_secs(15);
 /// The maximum number of concurrent searches. Each search holds a whole file in memory.
@@ -273,8 +273,8 @@ impl Decisions {
         self.0.as_deref().map(|inner| &*inner.node)
     }
 
-    /// Logs the decision that `make` returns, even if it equals the previous one. This ends `run`, which counts the
-    /// previous decision's repetitions. `make` is not called if the log is off.
+    /// Logs the decision that the closure `make` builds, even if it equals the previous decision. Resets `run`, the
+    /// caller's counter of repeated decisions. `make` is not called if the log is off.
     pub fn record(&self, run: &mut Run, make: impl FnOnce() -> Box<Decision>) {
         if let Some(inner) = &self.0 {
             run.end();
@@ -282,8 +282,9 @@ impl Decisions {
         }
     }
 
-    /// Logs the decision that `make` returns, unless it repeats the previous one, which `run` tracks. A repetition has
-    /// the same `signature`, a hash of the decision's inputs. It is only counted, and `make` is not called.
+    /// Logs the decision that the closure `make` builds, or only counts it if it repeats the previous decision.
+    /// `signature` is a hash of the decision's inputs, and `run` remembers the previous hash. If they are equal, `make`
+    /// is not called.
     #[inline]
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
         let Some(inner) = &self.0 else { return };
@@ -316,8 +317,8 @@ impl Decisions {
         Some(activity.known(ids))
     }
 
-    /// Returns the start and end of each firing of `alert` that ended within [`RECENT`], oldest first. Only firings
-    /// that a flush on this node saw are known.
+    /// Returns the recent periods in which `alert` fired, as start and end times, oldest first. A period is included if
+    /// it ended within [`RECENT`] and a flush on this node saw it.
     fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
         self.0.as_ref().map(|inner| inner.recent.lock().of(alert, inner.clock.now())).unwrap_or_default()
     }

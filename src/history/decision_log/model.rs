@@ -34,16 +34,16 @@ pub struct Decision {
     pub group: Arc<Group>,
     /// The time at which the flush began.
     pub tick: Option<Time>,
-    /// The end of the wait that follows this decision. If nothing was due, it is the time of the next repeat
-    /// notification. If a peer is to send, it is when this node checks on that peer. After a failure, it is the time of
-    /// the retry.
+    /// Until when the dispatcher waits after this decision. If no notification was needed, this is the time of the next
+    /// repeat. If a peer is to send, it is when this node checks whether the peer did. After a failure, it is the time
+    /// of the retry.
     pub until: Option<Time>,
     /// The alerts of the group, at most [`ALERTS_MAX`] of them.
     pub alerts: Vec<Alert>,
     /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified.
     pub cut: Vec<Fingerprint>,
     pub totals: Totals,
-    /// The id of the silence whose end made the notification due.
+    /// The id of the silence that had just ended, if its end is the reason for this notification.
     pub silence_ended: Option<Arc<str>>,
     /// The peer to which this node left the notification, and how far that peer had got with sending it.
     pub claim: Option<Claim>,
@@ -205,9 +205,9 @@ pub enum Why {
     /// This node is in its backoff after a failure, or waits for the rate limit of a chat service.
     BackOff,
     ProgramEnds,
-    /// The "resolved" notification of an expired alert is held back, because unreachable peers may still receive the
-    /// alert as firing. If [`Decision::until`] is `None`, this node waits for another reason: it started without data
-    /// and has not found its peers yet.
+    /// The "resolved" notification of an expired alert is held back, because Prometheus may still be sending the alert
+    /// to peers that this node cannot reach. The variant is also used, with [`Decision::until`] set to `None`, while a
+    /// node that started without data has not found its peers yet.
     PeersUnreachable,
     /// The decision's alerts ended before their "firing" notification could be delivered to the integration. The
     /// notification is not retried.
@@ -314,8 +314,8 @@ pub struct Alert {
     pub starts_at: Option<Time>,
     /// The end of the alert's firing, or `None` if it was still firing.
     pub ends_at: Option<Time>,
-    /// Whether the alert was part of what the decision sent or tried to send. If only the notification log was updated,
-    /// whether the alert was part of that update.
+    /// Whether the alert was in the notification that was sent or attempted. For a decision that only updated the
+    /// notification log, it says whether the alert was in that update.
     pub notified: bool,
     /// Why the alert was muted, or `None` if it was not. Alerts that are muted for the same reason share the `Arc`.
     pub muted: Option<Arc<Muted>>,

@@ -104,7 +104,8 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// Decodes a peer's query, and the id below which it wants decisions. Returns `None` if the query is invalid.
+/// Decodes a peer's query for decisions. Also returns the peer's paging position, if any: it wants only decisions with
+/// a smaller id. Returns `None` if the query is invalid.
 pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
     let message = QueryMessage::decode(bytes).ok()?;
     if message.matchers.len() + message.words.len() + message.outcomes.len() > CONDITIONS_MAX {

@@ -25,15 +25,15 @@ pub const LIMIT_BULK: usize = 50_000;
 #[derive(Clone, Debug, Default)]
 pub struct Query {
     /// Selects decisions in which at least one alert satisfies all of these matchers. The log lists only some alerts of
-    /// a large group. Such a decision is also selected if the group's labels contradict no matcher.
+    /// a large group, so a decision about such a group is also selected unless the group's labels rule out a match.
     pub matchers: Vec<Matcher>,
     /// Lower-case search words. A decision is selected only if one alert has them all in its label names or values, and
     /// also satisfies `matchers`. Peers that run the first release ignore the words, so check their results with
     /// [`Query::matches`].
     pub words: Vec<String>,
     pub fingerprint: Option<Fingerprint>,
-    /// The labels of the alert that the query selects by fingerprint. The log lists only some alerts of a large group,
-    /// so these labels are used to tell whether the alert belongs to such a group.
+    /// When the query asks for one alert by fingerprint, that alert's labels. The log lists only some alerts of a large
+    /// group, and the labels tell whether the alert could be among the unlisted ones.
     pub labels: Option<Labels>,
     pub receiver: Option<Pattern>,
     /// The outcomes to select. An empty list selects all outcomes.
@@ -157,8 +157,8 @@ pub struct Search {
 }
 
 impl Search {
-    /// Starts a search for decisions that match `query` and have an id less than `below`. `open` has the in-memory
-    /// counts of repeated decisions, which may not be in the files yet.
+    /// Starts a search for decisions that match `query` and have an id less than `below`. The parameter `open` says how
+    /// often recent decisions were repeated, since the files may not have these counts yet.
     pub fn new(query: Query, below: u64, open: Vec<Repeat>) -> Self {
         let repeats = open.into_iter().filter(|repeat| repeat.id < below).map(|repeat| (repeat.id, repeat)).collect();
         Search { query, below, repeats, ..Search::default() }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The lowest value of the memory limit for a history that is merged from all nodes' decision logs. The limit is 3/8 of
-/// the memory allowed for alerts, but at least this and at most [`HISTORY_BYTES_MAX`].
+/// The smallest memory limit, in bytes, for the alert history that a request builds from all nodes' decision logs.
+/// Normally the limit is 3/8 of the memory allowed for alerts, up to [`HISTORY_BYTES_MAX`].
 const HISTORY_BYTES_MIN: usize = 8 << 20;
 pub const HISTORY_BYTES_MAX: usize = 128 << 20;
 /// The maximum number of API responses with history data that are in memory at once. A response counts while it is
@@ -36,8 +36,9 @@ pub struct DownloadPermit {
 }
 
 impl ReadLimiter {
-    /// Returns a limiter that sizes histories according to the memory allowed for alerts. `budget` returns that amount
-    /// in bytes. It is a callback, because the amount changes with a container's memory limit.
+    /// Creates the limiter for requests that read the alert history. The callback `budget` returns how many bytes the
+    /// node may use for alerts, and one request's history may take a fraction of that. It is a callback because a
+    /// container's memory limit can change.
     pub fn within(budget: impl Fn() -> usize + Send + Sync + 'static) -> Self {
         ReadLimiter {
             budget: Arc::new(budget),
@@ -52,8 +53,8 @@ impl ReadLimiter {
         HistoryPermit { bytes_max, _permit: permit }
     }
 
-    /// Waits for a permit to build a large response. Take it before the [`HistoryPermit`], so that a slow client does
-    /// not block the pages of the web UI.
+    /// Waits for a permit to build a large API response. Take this permit before the [`HistoryPermit`], which the web
+    /// UI's pages need too. Otherwise a slow API client could block those pages.
     pub async fn download_permit(&self) -> DownloadPermit {
         DownloadPermit { body: Vec::new(), _permit: Arc::clone(&self.downloads).acquire_owned().await.ok() }
     }

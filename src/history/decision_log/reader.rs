@@ -154,12 +154,12 @@ impl Reader {
         page(query, answers)
     }
 
-    /// Reads the decisions of all nodes for a merged history, and calls `each` with every one, in no particular order.
-    /// `each` returns a cut-off time, and older decisions may be skipped from then on. Returns how each node answered.
+    /// Reads the decisions that match `query` from all nodes, and passes each to the callback `each`, in no particular
+    /// order. The callback returns the oldest time that it still wants, so that older decisions can be skipped. Returns
+    /// whether each node answered. `query` must not filter by outcome.
     ///
-    /// It reads all of this node's decisions that match `query`, but from peers only the attempts to send. The peers'
-    /// other decisions are read too if a peer did not answer, or if the logs cover different parts of the period.
-    /// `query` must not filter by outcome.
+    /// Peers are normally asked only for their attempts to send. They are also asked for all other decisions if one of
+    /// them did not answer, or if the nodes' logs cover different periods.
     pub async fn all(&self, query: &Query, each: impl FnMut(Decision) -> Time) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
 

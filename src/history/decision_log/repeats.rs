@@ -61,8 +61,8 @@ impl Signature {
 #[derive(Debug, Default)]
 pub struct Run {
     current: Option<(Signature, Arc<Counter>)>,
-    /// When the last notification was sent for which this node has logged a decision, in microseconds since 1970. It
-    /// keeps one notification from being logged twice.
+    /// The send time of the last notification that was recorded in the decision log, in microseconds since 1970. It
+    /// keeps one notification from being recorded twice.
     notified_at: i64,
 }
 
@@ -76,7 +76,8 @@ struct Counter {
     began: i64,
     count: AtomicU64,
     last: AtomicI64,
-    /// The decision's count as it was last written to the log. A higher current count still has to be written.
+    /// The number of repetitions that was last written to the log for this decision. If the current count is higher,
+    /// the log needs an update.
     written: AtomicU64,
     written_at: AtomicI64,
 }
@@ -90,8 +91,8 @@ pub struct Repeat {
 }
 
 impl Run {
-    /// Whether the notification sent at `notified_at` is a different one than at the previous call. The caller uses
-    /// this to log each notification only once.
+    /// Remembers `notified_at`, the send time of a notification, and returns whether it differs from the time
+    /// remembered before. The caller uses this to log each notification only once.
     pub fn is_new(&mut self, notified_at: Time) -> bool {
         let micros = notified_at.timestamp_micros();
         std::mem::replace(&mut self.notified_at, micros) != micros
@@ -143,8 +144,8 @@ impl Counter {
     }
 }
 
-/// The repetition counters of all runs, a run being a series of equal decisions. They are keyed by the id of the run's
-/// first decision, the only one that is logged in full.
+/// Counts in memory how often logged decisions are repeated, so that repetitions need not be logged in full. Each
+/// counter is keyed by the id of the decision that is being repeated.
 #[derive(Debug, Default)]
 pub struct Runs {
     counters: BTreeMap<u64, Arc<Counter>>,
@@ -164,8 +165,8 @@ impl Runs {
         self.counters.len() >= RUNS_MAX
     }
 
-    /// Starts to count repetitions of the decision that was just logged with `id`, and stores the counter in `run`.
-    /// `silenced` are the silences that muted its alerts.
+    /// Starts to count repetitions of the decision that was just logged with `id`. The new counter is shared with the
+    /// caller through `run`. `silenced` lists the silences that muted alerts in the decision.
     pub fn begin(&mut self, run: &mut Run, signature: Signature, id: u64, silenced: Vec<Silenced>, now: Time) {
         let at = now.timestamp_micros();
         if !silenced.is_empty() {
@@ -186,9 +187,11 @@ impl Runs {
         run.current = Some((signature, counter));
     }
 
-    /// Removes the counters of decisions that no longer repeat, and notes in `activity` when their silences last muted
-    /// alerts. Returns the counts to write to the log, sorted by id: those of the removed counters, and those last
-    /// written at least [`WRITE_INTERVAL`] ago.
+    /// Does the periodic clean-up of the counters of repeated decisions. Removes the counters that are no longer used,
+    /// and updates `activity`, the index of when each silence last muted alerts.
+    ///
+    /// Returns the counts that must now be written to the log, sorted by id. A count is returned if its counter was
+    /// removed, or if it was last written at least [`WRITE_INTERVAL`] ago.
     pub fn sweep(&mut self, now: Time, activity: &mut ActivityIndex) -> Vec<Repeat> {
         let mut rest = Vec::new();
         let silenced = &mut self.silenced;

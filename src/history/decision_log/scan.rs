@@ -20,8 +20,8 @@ pub(super) struct Scan {
     search: Search,
     /// The files that have not been read yet, newest first.
     files: std::vec::IntoIter<File>,
-    /// The start time of the file that was read last. Files are read newest first, so all unread files end by this
-    /// time. `None` before the first file is read.
+    /// An upper bound on the times in the files that are still unread. Files are read newest first, so this is the
+    /// start time of the file that was just read. `None` before the first file is read.
     ended: Option<Time>,
     /// A matching decision that did not fit on the previous page.
     left_over: Option<Decision>,

@@ -47,7 +47,7 @@ pub struct Activity {
 #[derive(Debug, Default)]
 pub struct ActivityIndex {
     last: HashMap<Arc<str>, Activity>,
-    /// The time from which the index is complete. Nothing is known of earlier flushes.
+    /// Since when this index has tracked which silences muted alerts. It knows nothing of earlier flushes.
     since: Time,
 }
 
@@ -63,8 +63,8 @@ pub struct NodeActivity {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SilenceActivity {
     last: HashMap<Arc<str>, Activity>,
-    /// The time since which the decision logs of all answering nodes are complete. Earlier muting may be unknown.
-    /// `None` if no node keeps a decision log.
+    /// How far back the information on muting by silences is complete on all nodes that answered. A silence may have
+    /// muted alerts before this time without that being known. `None` if no node keeps a decision log.
     pub since: Option<Time>,
     /// The names of the nodes that did not answer.
     pub unanswered: Vec<Arc<str>>,
@@ -222,7 +222,7 @@ struct QuestionMessage {
 struct AnswerMessage {
     #[prost(bool, tag = "1")]
     off: bool,
-    /// The time since which the answering node knows of all muting by silences, in microseconds since 1970.
+    /// The answering node has tracked which silences muted alerts since this time, in microseconds since 1970.
     #[prost(sint64, tag = "2")]
     since: i64,
     /// When each requested silence last muted alerts. Silences that are not known to have muted any are left out.

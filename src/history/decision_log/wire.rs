@@ -26,7 +26,8 @@ const TEXT_BYTES_MAX: usize = 2 << 10;
 /// The maximum number of silence ids or time interval names that are logged as the reason for muting an alert.
 const NAMES_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 256;
-/// The maximum size in bytes of the label sets in one block. Further alerts are written without their labels.
+/// The maximum total size in bytes of the label sets in one block, the checksummed unit of a log file. Beyond it,
+/// alerts are written without their labels.
 const SETS_BYTES_MAX: usize = 2 << 20;
 
 /// The protobuf field number of the node name in a [`Block`]. The constants below are the numbers of its other fields.
@@ -37,7 +38,8 @@ const DECISIONS: u32 = 4;
 const REPEATS: u32 = 5;
 const NAMES: u32 = 6;
 
-/// One block of a file, or of an answer to a peer. [`Dictionary`] writes it field by field.
+/// The protobuf message that holds a batch of decisions, with the labels and groups that they refer to. A log file, or
+/// an answer to a peer, is a sequence of such blocks. [`Dictionary`] writes them field by field.
 ///
 /// Groups and decisions are decoded only when they are needed, because a fully decoded file takes six times its size.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -166,7 +168,8 @@ struct AlertMessage {
     /// A combination of the bits [`RESOLVED`], [`NOTIFIED`] and [`CUT`]. Readers ignore bits that they do not know.
     #[prost(uint32, tag = "2")]
     flags: u32,
-    /// The index of the reason in [`DecisionMessage::muted_by`], from 1. It is 0 if the alert is not muted.
+    /// Why the alert is muted, as a 1-based index into the decision's list of reasons, [`DecisionMessage::muted_by`].
+    /// It is 0 if the alert is not muted.
     #[prost(uint32, tag = "3")]
     muted_by: u32,
     /// How many whole seconds before the decision the alert began to fire.
@@ -521,7 +524,8 @@ impl<'a> Set<'a> {
 }
 
 impl Records {
-    /// Adds the block whose content is `bytes`.
+    /// Parses `bytes`, one block of a log file or of a peer's answer, and adds its decisions, labels and groups to
+    /// `self`.
     ///
     /// # Errors
     /// Fails if `bytes` is not a valid block.
@@ -673,8 +677,9 @@ impl DecisionMessage {
         self.alerts.iter().filter(|alert| alert.flags & CUT != 0).map(|alert| Fingerprint(alert.fingerprint))
     }
 
-    /// Returns the id of each silence that muted firing alerts in this decision, with the number of logged alerts that
-    /// it muted. An alert with several silences counts for each of them. A silence may be returned more than once.
+    /// Returns which silences muted firing alerts in this decision, as pairs of silence id and number of alerts. Only
+    /// alerts that the decision lists are counted, each once for every silence that muted it. An id may appear in
+    /// several pairs.
     pub fn silenced(&self) -> impl Iterator<Item = (&str, u32)> {
         let silences = self.muted_by.iter().zip(1..).filter(|(muted, _)| muted.stage == SILENCES);
         silences.flat_map(|(muted, index)| {
@@ -700,7 +705,8 @@ impl DecisionMessage {
         self.totals().all() as usize > self.alerts.len()
     }
 
-    /// Updates the count and the time of the last repetition from `repeat`, which was logged after the decision.
+    /// Sets how often this decision was repeated, and when last. The values come from `repeat`, a later entry in the
+    /// log.
     pub fn repeat(&mut self, repeat: Repeat) {
         self.repeated = self.repeated.max(repeat.count.saturating_sub(1));
         self.last = self.last.max(micros(repeat.last).saturating_sub(self.at));

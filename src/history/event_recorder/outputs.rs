@@ -24,8 +24,8 @@ use crate::{
     net::http_client::{ClientOptions, HttpConfigError},
 };
 
-/// The assumed size of an event in bytes. Multiplied by a queue's capacity in events, it gives the queue's limit in
-/// bytes, which is then clamped. That limit is needed because a notification's event lists all alerts of its group.
+/// The assumed size of an event in bytes, used to derive a memory limit for an output's queue from its capacity in
+/// events. Counting events is not enough, because one event may list all alerts of a large group.
 const BYTES_PER_EVENT: usize = 2 << 10;
 const QUEUE_BYTES_MIN: usize = 16 << 20;
 const QUEUE_BYTES_MAX: usize = 256 << 20;
@@ -71,11 +71,9 @@ struct Identity {
 }
 
 impl Identity {
-    /// Chooses an output's metric label and event schema from its configured `name`. Without a name, the label uses
-    /// `target`, the output's destination.
-    ///
-    /// Alertmanager 0.35 requires a name and earlier releases reject it, so the name shows which schema the consumer
-    /// expects.
+    /// Chooses an output's metric label and event schema. With a configured `name`, the output gets the schema of
+    /// Alertmanager 0.35, which requires names. Without one, it gets the schema of earlier releases, which reject
+    /// names, and its label uses `target`, the destination.
     fn new(kind: &'static str, name: &str, target: &str) -> Self {
         let (schema, suffix) = if name.is_empty() { (Schema::V1, target) } else { (Schema::V2, name) };
         let label = if suffix.is_empty() { kind.to_owned() } else { format!("{kind}:{suffix}") };

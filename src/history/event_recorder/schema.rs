@@ -50,7 +50,8 @@ impl Record {
     }
 }
 
-/// Writes the nested protobuf messages of one event in one schema.
+/// Encodes the parts of one event, such as its alerts and labels, as protobuf messages in the schema that an output
+/// uses.
 struct Messages {
     schema: Schema,
     /// The time of the event. An alert that had ended by then is written as resolved.

@@ -17,8 +17,8 @@ use crate::{
 
 /// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
 const STALE: TimeDelta = TimeDelta::minutes(1);
-/// The longest pause between two failed attempts, or between two flushes that muted an alert, for which the history
-/// shows them as one series.
+/// The history shows consecutive failed attempts to notify as one entry, unless they are further apart than this. The
+/// same holds for consecutive flushes that muted an alert.
 const PAUSE: TimeDelta = TimeDelta::hours(1);
 
 pub struct Collector {
@@ -240,9 +240,9 @@ impl Collector {
         self.history.notifications.push(notified);
     }
 
-    /// Sorts the notifications, and removes duplicates that come from several nodes logging the same one. The sending
-    /// node's entry is preferred, and otherwise the one with the most alerts, since a peer logs only the alerts that it
-    /// still had.
+    /// Sorts the notifications and removes duplicates, which arise because several nodes log the same notification. The
+    /// sending node's entry is kept if there is one. Otherwise the entry with the most alerts is kept, since a peer
+    /// logs only the alerts that it still had.
     fn dedup_notifications(&mut self) {
         let all = &mut self.history.notifications;
         all.sort_unstable_by(|a, b| a.at.cmp(&b.at).then_with(|| a.order().cmp(&b.order())));
@@ -348,8 +348,9 @@ impl Notified {
 }
 
 impl Firing {
-    /// Merges `other`, another observation of the same firing, into this one. The end time is taken from the later
-    /// observation. But "still firing" overrides an end only if it was seen at least [`STALE`] later.
+    /// Merges `other` into `self`, where both describe the same period in which an alert fired. The more recent
+    /// observation decides the end time. One exception: "still firing" replaces a known end only if it was observed
+    /// more than [`STALE`] later, since a node may learn of the end late.
     fn absorb(&mut self, other: Firing) {
         let weight = |firing: &Firing| firing.last_seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
         let end = if weight(&other) > weight(self) { other.end } else { self.end };
@@ -449,8 +450,8 @@ fn joined_failures(
     all
 }
 
-/// Returns those alerts of the failed attempts in `failure` that the integration already knew to be firing, from an
-/// earlier successful notification.
+/// Returns which alerts in `failure`, a series of failed attempts to notify, had already reached the integration as
+/// firing in an earlier notification.
 fn delivered_before(
     failure: &Failure,
     history: &MergedHistory,

@@ -52,8 +52,9 @@ impl MergedHistory {
         events
     }
 
-    /// Calls `add` with each event about the muting of one alert. These are the start and end of each of `silences`
-    /// that covered the alert while it fired, and the start of any muting for another reason, such as an inhibition.
+    /// Calls `add` with the events that tell when one alert was muted. Each of `silences` that covered the firing alert
+    /// gives a start event, and an end event if it ended while the alert fired. Other muting, such as an inhibition,
+    /// gives only a start event.
     fn muting_events<'a>(
         &self,
         timeline: &'a AlertTimeline,

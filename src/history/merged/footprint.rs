@@ -7,8 +7,8 @@ use crate::{alert::Labels, history::decision_log::Muted};
 /// The estimated memory in bytes for one firing of an alert. It counts three copies, because a report also keeps each
 /// firing in a table and in a list.
 pub const FIRING: usize = 3 * size_of::<Firing>();
-/// The estimated memory in bytes for each receiver that an alert was routed to. It includes the result that the web UI
-/// builds for that receiver to explain why the alert was or was not notified.
+/// The estimated memory in bytes that the history needs per alert and receiver. It includes the web UI's explanation of
+/// why that receiver was or was not notified of the alert.
 pub const RECEIVER: usize = 200;
 pub const NEVER_DELIVERED: usize = 3 * size_of::<NeverDelivered>();
 

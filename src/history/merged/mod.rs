@@ -119,8 +119,8 @@ pub struct Failure {
     pub alerts: Vec<Fingerprint>,
     /// The alerts that at least one of the failed attempts tried to report as resolved. They are also in `alerts`.
     pub resolved: Vec<Fingerprint>,
-    /// The alerts of the failed attempts that the integration already knew to be firing, from an earlier successful
-    /// notification.
+    /// The alerts that these attempts failed to send, but that an earlier notification had already delivered to the
+    /// integration as firing.
     pub delivered_before: Vec<Fingerprint>,
     /// When a retry delivered the alerts, or `None` if no retry succeeded.
     pub delivered_at: Option<Time>,
@@ -238,9 +238,9 @@ impl MergedHistory {
         last.into_values().collect()
     }
 
-    /// Removes the notifications about heartbeat alerts, which always fire, and about the test alerts of
-    /// `carillonctl cluster drill`. Returns how many of them were "firing" notifications. Failed attempts are removed
-    /// only for the test alerts.
+    /// Removes notifications that would distort statistics, and returns how many "firing" notifications it removed.
+    /// They are those about heartbeat alerts, which always fire, and about the test alerts of
+    /// `carillonctl cluster drill`. For the test alerts, failed attempts are removed too.
     pub fn leave_out_heartbeats(&mut self) -> usize {
         let labels = |alert: &Fingerprint| self.alerts.get(alert).map(|timeline| &timeline.labels);
         let is_drill = |alert: &Fingerprint| labels(alert).is_some_and(is_drill_alert);
@@ -341,8 +341,8 @@ impl Gap {
 }
 
 impl AlertTimeline {
-    /// Returns the firing that a notification sent at `at` is about: the alert's latest firing that had started by
-    /// then. If none had started, returns its earliest firing.
+    /// Returns the period of firing that a notification sent at the time `at` refers to. This is the alert's latest
+    /// period that had started by then, or its first period if none had.
     #[must_use]
     pub fn firing_at(&self, at: Time) -> Option<&Firing> {
         self.firings.get(self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1))

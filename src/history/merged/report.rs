@@ -40,8 +40,9 @@ pub struct Report {
     pub night: String,
     /// A sentence for each way in which the figures are incomplete. Empty if they are complete.
     pub gaps: Vec<String>,
-    /// The time before which the report lacks acknowledgements (`ACK!` silences), because expired silences are deleted.
-    /// `None` if they are still stored for the report's whole period.
+    /// The report cannot tell whether alerts were acknowledged before this time, because older silences have been
+    /// deleted. An acknowledgement is a silence whose comment starts with `ACK!`. `None` if the report's whole period
+    /// is covered.
     pub acknowledgements_from: Option<Time>,
     /// The number of notifications about heartbeat alerts, which always fire, and about the test alerts of
     /// `carillonctl cluster drill`. The report's other figures leave them out.
@@ -50,9 +51,9 @@ pub struct Report {
     /// The report's statistics for each integration of each receiver, one row each.
     pub receivers: Vec<Row>,
     pub by: String,
-    /// One row for each receiver and each value of the labels that the report is grouped by, such as each `alertname`.
-    /// Rows with the most firing notifications come first. A notification counts in the row of each value among its
-    /// alerts, but only once if it went to several integrations.
+    /// The statistics by label value: in a report by `alertname`, one row per receiver and alert name. Rows with the
+    /// most firing notifications come first. A notification about several alert names counts in each of their rows. One
+    /// that went to several integrations counts once.
     pub subjects: Vec<Row>,
     /// The number of per-label-value rows (`subjects`) that were dropped to save memory. The rows with the fewest
     /// firing notifications are dropped, and a sentence in `gaps` tells the user.
@@ -211,8 +212,8 @@ impl Report {
         }
     }
 
-    /// Returns the report as one CSV table: first the rows for each integration, then those for each value of the
-    /// grouping labels. Only the latter fill the first column, with the names of these labels.
+    /// Returns the report as one CSV table. The rows per integration come first, followed by the rows per label value,
+    /// such as per `alertname`. The first column has the label names, and is empty in the rows per integration.
     #[must_use]
     pub fn csv(&self) -> String {
         let mut out = String::from(

@@ -30,8 +30,8 @@ pub struct Comparison {
     pub uncompared: Vec<Difference>,
     /// The cases in which Alertmanager repeated a "firing" notification although the alert had already ended.
     pub stale_repeats: Vec<Difference>,
-    /// The total number of entries that were left out of `differences`, `uncompared` and `stale_repeats`, because these
-    /// lists have a maximum length.
+    /// How many more alerts the comparison with Alertmanager would list if its lists (`differences`, `uncompared` and
+    /// `stale_repeats`) had no maximum length.
     pub unlisted: usize,
     pub fallbacks: Vec<Fallback>,
     /// How many notifications Alertmanager and Carillon each sent, by type of integration. These totals replace the
@@ -52,8 +52,8 @@ pub struct Tally {
     /// The number of alert firings that Alertmanager and Carillon both notified, but one of them late: after the flush
     /// that should have sent the notification.
     pub apart: usize,
-    /// The number of alert firings that Alertmanager notified first and Carillon notified late. `apart` counts them
-    /// too.
+    /// The number of alert firings that Carillon notified late, compared with Alertmanager. They are a subset of the
+    /// field `apart`, which counts lateness of either program.
     pub late: usize,
     /// The number of alert firings that were not compared because they were very short, or began very soon after the
     /// previous firing. Whether such a firing is notified depends on when the flushes happen to fall.
@@ -74,8 +74,8 @@ pub struct Tally {
 pub struct Difference {
     pub fingerprint: String,
     pub labels: BTreeMap<String, String>,
-    /// Set if this entry stands for alerts that Alertmanager notified but that this node never saw. The text gives
-    /// their number and their group. The entry's fingerprint and labels are then empty.
+    /// A text for users about alerts that Alertmanager notified but that this node never saw, giving their number and
+    /// group. Such an entry has no fingerprint or labels. `None` in an ordinary entry, which is about one known alert.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unseen: Option<String>,
     pub receiver: String,
@@ -189,8 +189,9 @@ impl Comparison {
         all.into_iter().filter(|(_, list)| !list.is_empty()).collect()
     }
 
-    /// Returns the footnotes of the comparison. They give the notification totals for the time without Alertmanager's
-    /// notification log, the templates that failed, and the number of entries that did not fit into the lists.
+    /// Returns the footnotes of the report that compares Carillon with Alertmanager. They name the templates that
+    /// failed, and say how many alerts were not listed. If Alertmanager's notification log was unreadable for a time,
+    /// they also give both programs' total notifications in that time.
     #[must_use]
     pub fn remarks(&self, options: &ReportOptions) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.rough.as_ref().map(rough_text));

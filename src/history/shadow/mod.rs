@@ -168,9 +168,9 @@ impl ShadowLog {
         comparison
     }
 
-    /// Parses the JSON lines of the data file `name`. With `wants_readings`, returns only the results of polling
-    /// Alertmanager ([`Reading`]), and otherwise all other lines. Sets `is_damaged` if the file or a wanted line is
-    /// unreadable.
+    /// Parses the file `name`, which holds JSON lines for the comparison with Alertmanager. If `wants_readings` is
+    /// true, returns only the lines on how each poll of Alertmanager went ([`Reading`]). If it is false, returns all
+    /// other lines. Sets `is_damaged` if the file or a wanted line is unreadable.
     fn read_lines(&self, name: &str, wants_readings: bool, is_damaged: &Cell<bool>) -> Vec<Line> {
         let Ok(file) = self.disk.read(&format!("{DIRECTORY}/{name}")) else {
             is_damaged.set(true);

@@ -75,8 +75,8 @@ pub struct SeenFiring {
 /// them. The maps are keyed by integration name.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Notices {
-    /// The longest time in seconds that the alert may have to wait for a flush to this receiver. Of several routes, the
-    /// fastest counts. It includes the delay with which this node sees Alertmanager's state.
+    /// The longest time in seconds that the alert may have to wait for a flush to this receiver, including the delay of
+    /// polling Alertmanager. If several routes lead to the receiver, the one with the shortest wait is used.
     pub flush_seconds: i64,
     /// When Alertmanager first sent a notification of this alert firing, by integration name.
     pub alertmanager: BTreeMap<String, Time>,
@@ -85,16 +85,16 @@ pub struct Notices {
     pub timing: Option<Timing>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, Cause>,
-    /// By integration name, the intended difference from Alertmanager that caused or prevented a notification. It is
-    /// kept apart from `causes`, because older releases would reject a line with an unknown cause.
+    /// For each integration name, the documented reason why Carillon notified differently from Alertmanager on purpose.
+    /// It is not stored in `causes`, because older releases would reject a line with an unknown cause.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub deliberate: BTreeMap<String, Deliberate>,
     /// When Alertmanager first repeated its "firing" notification although the alert had already ended, by integration
     /// name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stale_repeats: BTreeMap<String, Time>,
-    /// The integrations that Alertmanager may rightly not notify again, because the alert fired again so soon that no
-    /// flush need have seen it resolved.
+    /// The integrations for which a missing notification by Alertmanager is no error. The alert resolved and fired
+    /// again so quickly that Alertmanager may have seen one unbroken firing, which it had already notified.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub continued_by_alertmanager: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -109,8 +109,8 @@ pub struct Timing {
     pub lag_seconds: i64,
     /// When `group_wait` ends, if the alert created a new aggregation group. `None` if it joined an existing one.
     pub first_flush: Option<Time>,
-    /// The time by which the alert must have been notified: that of the first poll of Alertmanager at which it had been
-    /// unmuted for long enough to be flushed. `None` if that point was not reached.
+    /// The deadline for the alert's first notification. It is set to the current time when a poll of Alertmanager first
+    /// shows that the alert has been unmuted long enough for a flush. `None` until then.
     pub due: Option<Time>,
     /// Whether any poll of Alertmanager found the alert routed to this receiver and not muted.
     pub was_unmuted: bool,
@@ -127,14 +127,15 @@ pub enum Cause {
     Silence,
     LongerTimers,
     NoMessage,
-    /// Alertmanager did not notify, because its notification log still had an earlier firing of the alert. This is the
-    /// only variant that explains a missing notification by Alertmanager, not by Carillon.
+    /// Alertmanager did not notify although the alert fired again, because its notification log still listed the alert
+    /// as notified. All other variants explain why Carillon did not notify.
     StillLogged,
 }
 
 impl Cause {
-    /// Whether this cause proves that Carillon would not have notified. A missing route or integration does. The other
-    /// causes depend on the timing of flushes, or on what this node knew about other alerts.
+    /// Whether this cause alone proves that Carillon would have missed a notification that Alertmanager sent. That is
+    /// so if Carillon lacks the route or the integration. Other causes depend on the timing of flushes, or on what this
+    /// node knew about other alerts.
     #[must_use]
     pub fn is_certain(self) -> bool {
         matches!(self, Cause::NoRoute | Cause::NoIntegration)

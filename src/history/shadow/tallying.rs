@@ -120,9 +120,9 @@ pub(super) fn compare(
 }
 
 impl Sums {
-    /// Adds `firing` to the counts of each of its receivers, and lists it if Carillon and Alertmanager differed. A
-    /// receiver with several integrations counts once, with its worst result. In a tie, the integration that
-    /// Alertmanager notified first is listed.
+    /// Adds one period in which an alert fired to the comparison of Carillon with Alertmanager, and lists it if they
+    /// notified differently. It counts once per receiver, with the worst result among that receiver's integrations. In
+    /// a tie, the integration that Alertmanager notified first is listed.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
             let named = |integration: &str| Difference {

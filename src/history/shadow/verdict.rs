@@ -12,9 +12,9 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// How far apart Alertmanager's and Carillon's notifications may be and still count as the same, if polling
-/// Alertmanager was disturbed at the time. It is the usual delay of polling. The measured delay is not used, because
-/// failed polls may make it far longer.
+/// The tolerance for comparing the times of Alertmanager's and Carillon's notifications while polls of Alertmanager
+/// fail. Notifications this close together count as simultaneous. It is the usual delay of polling, because the
+/// measured delay may be far longer after failed polls.
 const APART_IN_GAP_MAX: TimeDelta = TimeDelta::seconds(4);
 
 /// How Carillon's notification of a firing compares with Alertmanager's. The variants are ordered from worst to best.
@@ -117,9 +117,9 @@ impl Case<'_> {
         })
     }
 
-    /// Whether Alertmanager (`theirs`) and Carillon (`ours`) notified more than [`APART_IN_GAP_MAX`] apart, and polling
-    /// Alertmanager was disturbed before the later notification. It is then unknown when the notification was due, or
-    /// whether this node's copy of the alert still fired.
+    /// Whether a delay between Alertmanager's notification (at `theirs`) and Carillon's (at `ours`) cannot be judged.
+    /// That is so if it exceeds [`APART_IN_GAP_MAX`] and polling Alertmanager was interrupted before the later one.
+    /// This node then cannot know when the notification was due, or whether its copy of the alert still fired.
     fn are_apart_in_gap(&self, theirs: Time, ours: Time) -> bool {
         (ours - theirs).abs() > APART_IN_GAP_MAX && self.has_gap_until(ours.max(theirs))
     }
@@ -142,8 +142,8 @@ impl Case<'_> {
         due_at.min(next_flush).max(noticed)
     }
 
-    /// Judges a notification that Alertmanager sent at `theirs`, and Carillon late or never. Returns `blame`, the
-    /// verdict "late" or "missed", unless there is too little evidence for it.
+    /// Judges the case that Alertmanager notified at the time `theirs`, and Carillon late or never. The caller proposes
+    /// the verdict "late" or "missed" in `blame`. That verdict is returned unless there is too little evidence for it.
     fn carillon_behind(&self, theirs: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let noticed = after(theirs, timing.lag_seconds);
@@ -172,8 +172,9 @@ impl Case<'_> {
         }
     }
 
-    /// Judges a notification that Carillon sent at `ours`, and Alertmanager late or never. Returns `blame`, the verdict
-    /// "early" or "only Carillon", unless there is too little evidence for it.
+    /// Judges the case that Carillon notified at the time `ours`, and Alertmanager late or never. The caller proposes
+    /// the verdict "early" or "only Carillon" in `blame`. That verdict is returned unless there is too little evidence
+    /// for it.
     fn alertmanager_behind(&self, ours: Time, blame: Verdict) -> Verdict {
         let timing = self.timing();
         let decided = self.flush_after(ours);

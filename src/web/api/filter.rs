@@ -47,8 +47,9 @@ impl AlertFilter {
         !self.matchers.is_empty()
     }
 
-    /// Returns which alerts pass the label matchers, among alerts that share the labels `common`, such as those of one
-    /// group: all, none, or those that pass a test. Matchers on the shared labels are evaluated only once.
+    /// Evaluates the filter's matchers once for `common`, the labels that all alerts of a group share. The result says
+    /// that all of the group's alerts pass, that none does, or gives a closure that checks the remaining matchers on
+    /// each alert.
     pub fn among<'a>(&'a self, common: &Labels) -> Selection<impl Fn(&Labels) -> bool + use<'a>> {
         let mut open = Vec::new();
         for matcher in &self.matchers {

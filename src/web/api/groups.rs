@@ -47,8 +47,8 @@ pub(super) fn get(handles: &Handles, query: &Query<'_>) -> Result<Answer, BadPar
     Ok(stream(writer, GroupsWriter::step))
 }
 
-/// Says which receivers the response lists for each alert. As an alert may be in several groups, these are the sorted
-/// receivers of all groups in the response that contain it.
+/// Provides the `receivers` field of each alert in the response. An alert may be in several of the response's groups,
+/// and then lists the receivers of all of them, sorted.
 enum Receivers {
     /// No alert is in several groups, so each alert shows the receiver of its own group.
     OwnGroup,
@@ -90,7 +90,7 @@ struct GroupsWriter {
     wrote_group: bool,
 }
 
-/// The group that is being written, with its remaining alerts.
+/// The aggregation group whose JSON is currently being written, with the alerts that are still to be written.
 struct OpenGroup {
     view: GroupView,
     entries: Lookahead<(Fingerprint, Arc<Entry>)>,

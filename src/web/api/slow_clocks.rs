@@ -18,8 +18,8 @@ const LATE: TimeDelta = TimeDelta::minutes(1);
 /// How often an alert's `endsAt` must move forward, while still in the past, before a warning says that its sender's
 /// clock is behind. Once is not enough, because two Prometheus servers resolve an alert one after the other.
 const ADVANCES_MIN: u8 = 2;
-/// How long alerts that arrive already ended are watched for signs of a slow sender's clock, before the watch starts
-/// over. At most one warning is logged in this time.
+/// How long evidence is collected that a sender's clock is behind, namely alerts that have already ended when they
+/// arrive. The evidence is then discarded. At most one warning is logged in this time.
 const WINDOW: TimeDelta = TimeDelta::minutes(10);
 const WATCHED_MAX: usize = 1024;
 

@@ -188,7 +188,7 @@ impl ClusterStatus {
 #[derive(Default)]
 pub(super) struct StatusText(Mutex<Option<Cached>>);
 
-/// The configuration text that serves as the cache key, and the JSON that was built from it.
+/// A cache entry for `GET /status`: the configuration's text as the key, and the JSON that was built from it.
 type Cached = (Arc<str>, Arc<[u8]>);
 
 impl StatusText {
@@ -206,8 +206,9 @@ impl StatusText {
     }
 }
 
-/// Adds to `found` the ids of `route` and its descendants that group by nothing although an ancestor groups by
-/// something. They are listed separately because Alertmanager's configuration dump leaves out `group_by: []`.
+/// Collects in `found` the ids of the routes at or below `route` that switch grouping off with `group_by: []`,
+/// overriding an ancestor's grouping. The status lists them separately, because Alertmanager's configuration dump
+/// leaves out an empty `group_by`.
 fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r str>) {
     let is_grouped = route.group_by_all || !route.group_by.is_empty();
     if is_grouped_above && !is_grouped {

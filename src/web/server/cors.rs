@@ -11,7 +11,7 @@ use crate::{
     web::api::{Answer, Body},
 };
 
-/// The CORS permission that the origin of one request is granted.
+/// Allows a web page from another origin to use the API. It holds the values for the response's CORS headers.
 pub(super) struct Permission {
     origin: HeaderValue,
     /// Whether the page may use the browser's cookies and stored login.

@@ -11,8 +11,8 @@ use crate::{
     pipeline::intake::is_new_minute,
 };
 
-/// The HTTP statuses that have their own value of the label `code`; all others count as `other`. Their series exist
-/// from the start, so that an alerting rule sees the first failure.
+/// The HTTP statuses that the metric of failed alert posts distinguishes in its label `code`. Any other status counts
+/// as `other`. The series are created at start-up, so that an alerting rule sees the first failure.
 const CODES: [&str; 13] = ["301", "400", "401", "403", "404", "408", "410", "413", "415", "422", "429", "500", "503"];
 /// The maximum number of bytes of a path that are logged.
 const PATH_BYTES_MAX: usize = 200;

@@ -1,4 +1,5 @@
-//! Combines the headers of the web configuration file with those that the pages set themselves.
+//! Adds the HTTP headers from the web configuration file to responses, and resolves conflicts with the headers that a
+//! response already has.
 
 use http::{
     HeaderMap, HeaderName, HeaderValue,

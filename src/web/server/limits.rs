@@ -65,7 +65,7 @@ pub(super) struct RateLimit {
     level: Mutex<Level>,
 }
 
-/// The number of tokens that the bucket held at the time `at`.
+/// The state of the rate limiter's token bucket: how many tokens it held, and when that was computed.
 #[derive(Debug)]
 struct Level {
     tokens: f64,

@@ -125,8 +125,8 @@ impl Web {
         self.listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect()
     }
 
-    /// Answers requests until `stop` is true or its sender is dropped. Requests in flight may then finish within
-    /// `drain`; idle connections are closed at once.
+    /// Answers requests until `stop` becomes true or its sender is dropped. Requests in flight then get the grace
+    /// period `drain` to finish, and idle connections are closed at once.
     pub async fn serve(
         self,
         api: Arc<Api>,

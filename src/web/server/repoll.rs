@@ -18,7 +18,8 @@ use futures_util::task::AtomicWaker;
 /// How often in a row a future that keeps waking itself is polled at once, before its task yields to others.
 const POLLS_MAX: usize = 8;
 
-/// Wraps a future that is polled again when it wakes itself.
+/// A wrapper that polls its future again at once if the future woke itself during a poll. This saves the cost of having
+/// tokio schedule the task again.
 pub(super) struct Repoll<F> {
     future: F,
     state: Arc<SelfWaker>,

@@ -142,8 +142,8 @@ impl Routes {
         self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
     }
 
-    /// Returns the permission that a request requires. A write to a wrong path requires only the permission to post
-    /// alerts. A misconfigured Prometheus thus gets the error or redirect that shows its mistake, rather than a 403.
+    /// Returns the permission that a request requires. A POST or other write to an unknown path is treated as a post of
+    /// alerts. So a Prometheus with a wrong URL gets the error or redirect that shows its mistake, rather than a 403.
     pub fn need(&self, method: &Method, path: &str) -> Need {
         let need = match self.target(method, path) {
             Target::Api(path) => api::need(method, path),

@@ -70,7 +70,8 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Serves `listener` until `stop` is true, then gives open connections `drain` to finish.
+    /// Accepts and serves connections on `listener` until `stop` becomes true. Open connections then get the grace
+    /// period `drain` to finish.
     pub async fn run(self: Arc<Self>, listener: TcpListener, mut stop: watch::Receiver<bool>, drain: Duration) {
         let mut connections = JoinSet::new();
         loop {

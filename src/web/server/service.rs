@@ -52,8 +52,8 @@ pub(super) struct Service {
     guard: Option<Guard>,
     access: AccessOptions,
     reload: mpsc::Sender<ReloadRequest>,
-    /// When each kind of warning was last logged. For warnings about API v1, the key is the route and whether the
-    /// method was POST.
+    /// When each kind of warning was last logged, so that repeats can be suppressed. For a warning about a request to
+    /// the removed API v1, the key is the route and whether the method was POST.
     warned_at: Mutex<HashMap<(&'static str, bool), Instant>>,
 }
 
@@ -257,8 +257,8 @@ impl Service {
         self.limited(request).await
     }
 
-    /// Returns the 403 response with the message `text`. Logs the refusal, at a limited rate, if it hit a post of
-    /// alerts or a request that a trusted proxy forwarded without a user name.
+    /// Builds the 403 response with the message `text`. Two kinds of refused requests are also logged, at a limited
+    /// rate: posts of alerts, and requests that a trusted proxy forwarded without a user name.
     fn forbidden(&self, method: &Method, path: &str, need: Need, role: Role, text: &str) -> Answer {
         let is_unnamed = matches!(role, Role::Unnamed | Role::UnnamedSender);
         if need == Need::PostAlerts && path.trim_end_matches('/').ends_with("/alerts") {

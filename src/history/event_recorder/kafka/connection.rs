@@ -71,8 +71,9 @@ impl Connector {
 }
 
 impl Connection {
-    /// Whether the connection is still open and can take a request. Between requests, a read returns only if the broker
-    /// has closed the connection. Closing is also how a broker reports errors with `acks: none`.
+    /// Whether the connection to the broker is still open and can take a request. It checks by trying to read, which
+    /// between requests completes only if the broker has closed the connection. With `acks: none`, closing is also how
+    /// a broker reports errors.
     pub fn is_idle(&mut self) -> bool {
         self.stream.read_u8().now_or_never().is_none()
     }

@@ -45,8 +45,8 @@ const BATCH_BYTES: usize = 512 << 10;
 const EVENT_BYTES_MAX: usize = 64 << 20;
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
-/// The time after which the partition's leader is looked up again. Partitions may have been added, and firewalls drop
-/// idle connections.
+/// How long the producer uses a Kafka partition's leader before it looks up the leader again. The topic may have gained
+/// partitions by then, and firewalls drop idle connections.
 const LEADER_AGE_MAX: Duration = Duration::from_secs(180);
 /// The maximum number of brokers that are remembered from metadata, in addition to the configured ones.
 const LEARNED_MAX: usize = 100;
@@ -160,7 +160,8 @@ impl Producer {
         }
     }
 
-    /// Sends `batch`. If it is too large, sends its halves, so that only events that are too large alone are dropped.
+    /// Sends a `batch` of events to Kafka. A batch that is too large is split in halves, repeatedly. So an event is
+    /// dropped for its size only if it is too large on its own.
     async fn deliver(&mut self, batch: &[Bytes]) {
         let mut parts = vec![batch];
         while let Some(part) = parts.pop() {
@@ -200,7 +201,8 @@ impl Producer {
         }
     }
 
-    /// Makes one attempt to send `batch` to the leader. The connection is kept only if the attempt succeeds.
+    /// Makes one attempt to send the encoded `batch` to the broker that leads the Kafka partition. The connection is
+    /// kept only if the attempt succeeds.
     async fn produce(&mut self, batch: &[u8]) -> Result<(), Error> {
         if self.clock.monotonic() < self.throttled_until {
             sleep_until(self.throttled_until).await;

@@ -26,8 +26,8 @@ use crate::{
 /// The maximum duration of a firing that counts as short, and so was hardly worth a notification.
 const SHORT: TimeDelta = TimeDelta::minutes(10);
 const SUBJECTS_AT_ONCE: usize = 2048;
-/// The rows that a report has for each label value may take at most the history's memory limit divided by this number.
-/// Their JSON or CSV takes as much again.
+/// Limits the memory of a report's rows per label value (such as one row per `alertname`) to one eighth of what the
+/// alert history may use. Their JSON or CSV takes as much again.
 const ROWS_SHARE: usize = 8;
 /// The estimated memory in bytes of one row of a report, without the label values that name the row.
 const ROW_BYTES: usize = 300;
@@ -58,12 +58,12 @@ struct Tally {
     never_delivered: HashSet<(Fingerprint, Time)>,
 }
 
-/// Assigns a number to each *subject*: each distinct combination of values of the labels that the report is grouped by.
-/// Alerts that have none of these labels get the number 0.
+/// Numbers the label values that a report is grouped by. In a report by `alertname,team`, for example, each distinct
+/// pair of alert name and team gets a number. Alerts that have none of these labels get 0.
 struct Subjects {
     by_alert: FingerprintMap<usize>,
-    /// An example alert for each combination of grouping label values, indexed by the combination's number. A row's
-    /// name is taken from this alert's labels. Index 0, for alerts without these labels, is `None`.
+    /// One example alert for each label value that the report is grouped by, such as each `alertname`. The report takes
+    /// a row's name from the example's labels. Index 0 stands for alerts without such labels, and is `None`.
     examples: Vec<Option<Fingerprint>>,
     /// The total length in bytes of all distinct grouping label values, for estimating the memory of the report's rows.
     bytes: usize,
@@ -149,8 +149,8 @@ impl<'a> Counter<'a> {
         rows
     }
 
-    /// Returns a report row for each receiver and each value of the grouping labels, with the most firing notifications
-    /// first. Also returns the number of rows that were left out because of the memory limit.
+    /// Returns the report's rows by label value: in a report by `alertname`, one row per receiver and alert name. Rows
+    /// with the most firing notifications come first. Also returns how many rows were left out to save memory.
     pub fn subjects(&self) -> (Vec<Row>, usize) {
         let subjects = Subjects::new(self.history, self.options);
         let row_bytes = ROW_BYTES + subjects.bytes / subjects.examples.len();
@@ -179,9 +179,10 @@ impl<'a> Counter<'a> {
         (rows, left_out)
     }
 
-    /// Counts one receiver's notifications for each value of the grouping labels, in the batch of values numbered
-    /// `part`. For each value, only the integration with the most notifications counts, or the first one in a tie.
-    /// Failures are summed over all `integrations`.
+    /// Counts one receiver's notifications per label value, such as per `alertname`. Each value gets the counts of the
+    /// integration that sent it most often (the first in a tie), and the failures of all `integrations`.
+    ///
+    /// To save memory, one call handles only [`SUBJECTS_AT_ONCE`] values. `part` is the index of that chunk of values.
     fn busiest(
         &self,
         integrations: &BTreeMap<&Slot, Vec<Event<'a>>>,
@@ -214,8 +215,9 @@ impl<'a> Counter<'a> {
         self.finish(tally)
     }
 
-    /// Adds a notification or a failure, `event`, to the figures of a report row. If `only` is set, the row is for one
-    /// value of the grouping labels, and only alerts with that value count.
+    /// Adds `event`, a notification or a failure, to the counts in `tally`, which become one row of a report. If the
+    /// row is about one label value, such as one `alertname`, `only` identifies that value and other alerts are
+    /// ignored.
     fn count(&self, tally: &mut Tally, event: Event<'_>, only: Option<(&Subjects, usize)>) {
         match event {
             Event::Sent { notified, is_night } => {
@@ -282,7 +284,8 @@ impl Tally {
         self.row.undelivered += undelivered;
     }
 
-    /// Keeps whichever of `self` and `other` has more notifications, and adds up the failures of both.
+    /// Combines the counts of two integrations of a receiver into one report row. Keeps the counts of the integration
+    /// with more notifications, but adds up the failures of both.
     fn keep_busier(&mut self, mut other: Tally) {
         let load = |row: &Row| (row.firing, row.resolved, row.at_night);
         if load(&other.row) > load(&self.row) {

@@ -215,8 +215,8 @@ pub fn keep_first_error(error: &mut Option<String>, result: Result<(), String>) 
 /// a value of the wrong type, which has been skipped.
 pub type Typed<T> = Result<Result<T, String>, SyntaxError>;
 
-/// Reads a JSON object of strings into `map`. As in Go, the pairs are added to those of an earlier occurrence of the
-/// same key, and null clears `map`. `field_path` names the field in errors.
+/// Reads a JSON object of strings, such as an alert's `labels`, into `map`. As in Go, if an alert has the field twice,
+/// the second object adds to the first, and a JSON null clears `map`. `field_path` names the field in errors.
 pub fn read_map<'a>(reader: &mut Reader<'a>, field_path: &str, map: &mut Option<Pairs<'a>>) -> Typed<()> {
     match reader.kind()? {
         Kind::Null => {

@@ -17,8 +17,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::answer::Fault;
 use crate::base::metrics::Metrics;
 
-/// How much the memory limit for all request bodies together exceeds the size limit for one. This keeps one body of the
-/// maximum size from blocking Prometheus's small requests.
+/// The memory for all request bodies together is limited to the maximum size of one body plus this many bytes. So
+/// Prometheus's small requests still fit while one body of the maximum size is in memory.
 const HEADROOM_BYTES: usize = 16 << 20;
 
 /// The time limit for receiving a request body. Prometheus itself gives up after 10 s.

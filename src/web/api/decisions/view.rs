@@ -110,8 +110,8 @@ struct AttemptView<'a> {
     error: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     kind: Option<&'a str>,
-    /// Whether this node leaves the retry to the next node of the cluster. The key is present only if the attempt also
-    /// has a `kind`, such as the category of its failure.
+    /// Whether this node, after a failed attempt to notify, leaves the retry to the next node of the cluster. The JSON
+    /// has this key only together with the key `kind`, which gives the category of a failure.
     #[serde(skip_serializing_if = "Option::is_none")]
     handed_over: Option<bool>,
 }
