@@ -20,8 +20,8 @@ use crate::base::{
 pub struct Bounds {
     /// The newest `startsAt` that was posted for the alert. `None` if it equals the alert's `starts_at`.
     pub newest_start: Option<Time>,
-    /// For an alert that a post resolved, the latest `startsAt` that this resolution ends. A copy with a later start is
-    /// a new firing. `None` stands for the default, which includes every start before the alert's end.
+    /// Says which firings a posted resolution ends: those with a `startsAt` up to this time. A copy of the alert with a
+    /// later start is a new firing. `None` stands for the default, which includes every start before the alert's end.
     pub ended_through: Option<Time>,
     /// For a resolved alert, the `endsAt` of its last firing post, or `Time::MAX_UTC` if that post had none. `None` if
     /// the alert was never posted as firing.
@@ -33,8 +33,8 @@ pub struct Bounds {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EffectiveBounds {
     pub newest_start: Time,
-    /// For an alert that a post resolved: the latest `startsAt` that this resolution ends, and the resolution's
-    /// `endsAt`. `None` if no post resolved the alert.
+    /// The alert's posted resolution as two times, or `None` if no post resolved it. The first says what it ends: every
+    /// firing that started up to then. The second is its `endsAt`.
     pub ended: Option<(Time, Time)>,
     pub fires_until: Option<Time>,
 }
@@ -92,8 +92,9 @@ impl Bounds {
     }
 }
 
-/// Returns the latest `startsAt` that a resolution at `end` applies to by default. It applies to every start before
-/// `end`, and also to `newest_start`, the newest start that the receiving node knew.
+/// Decides which firings of an alert a resolution ends by default, and returns the latest `startsAt` among them. A
+/// resolution with the `endsAt` `end` ends every firing that started before `end`. It also ends the one with
+/// `newest_start`, the newest `startsAt` that this node has seen.
 fn least_through(end: Time, newest_start: Time) -> Time {
     let before = end.checked_sub_signed(TimeDelta::nanoseconds(1)).unwrap_or(end);
     before.max(newest_start)
@@ -116,15 +117,15 @@ impl Alert {
         EffectiveBounds { ended: Some((least_through(end, bounds.newest_start), end)), ..bounds }.put_into(self);
     }
 
-    /// Whether the alert was posted as firing since its `firing_number` last changed. It is `false` if only a
-    /// resolution was posted.
+    /// Whether the alert's current occurrence was ever posted as firing. It is `false` if only its resolution was
+    /// posted.
     #[must_use]
     pub fn has_fired(&self) -> bool {
         !self.explicit || self.bounds.as_deref().is_some_and(|bounds| bounds.fires_until.is_some())
     }
 
     /// Returns the `endsAt` of the last post in which the alert was firing, even if it was resolved since. `None` if
-    /// only a resolution was posted under its current `firing_number`.
+    /// the alert's current occurrence was only ever posted as resolved.
     #[must_use]
     pub fn fires_until(&self) -> Option<Time> {
         EffectiveBounds::of(self).fires_until
@@ -145,8 +146,8 @@ impl Posted<'_> {
         if self.start_given { self.starts_at } else { self.starts_at.min(now) }
     }
 
-    /// Returns the timestamps that merges need (newest start, end and resolution) for an alert whose current firing
-    /// begins with this post.
+    /// Returns the start and end times to store for an alert whose current firing begins with this post. Nodes use
+    /// these times to decide whether the alert fires when they merge their copies.
     pub(super) fn initial_bounds(&self, now: Time) -> EffectiveBounds {
         let newest_start = self.own_start(now);
         let is_over = self.ends_at <= now;
@@ -159,15 +160,16 @@ impl Posted<'_> {
         }
     }
 
-    /// Returns the timestamps that merges need for `alert`, after this post has kept it firing and moved its end to
-    /// `end`.
+    /// Returns the start and end times to store for `alert` after this post, which keeps it firing until `end`. Nodes
+    /// use these times to decide whether the alert fires when they merge their copies.
     pub(super) fn bounds_after_firing(&self, alert: &Alert, end: Time) -> EffectiveBounds {
         let newest_start =
             if self.start_given { alert.newest_start().max(self.starts_at) } else { alert.newest_start() };
         EffectiveBounds { newest_start, ended: None, fires_until: Some(end) }
     }
 
-    /// Returns the timestamps that merges need for `alert`, after this post has resolved it at `end`.
+    /// Returns the start and end times to store for `alert` after this post, which resolves it at `end`. Nodes use
+    /// these times to decide whether the alert fires when they merge their copies.
     ///
     /// As on a single Alertmanager, a resolution ends whatever was posted before it, to any node. That matters because
     /// a script may give the time of each post as the start, and backdate its end. Repeating a resolution does not make

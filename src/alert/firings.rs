@@ -11,7 +11,8 @@ use crate::base::{
     durations::{ALERTMANAGER_WAIT_MAX, CLOCK_ERROR, CLOCK_WRONG, END_REPEATED_FOR, HOLD, NETWORK_DELAY},
 };
 
-/// When an alert ended or was notified, and which of its firings (the first, the second, and so on) that was about.
+/// An event in an alert's life, either an end or a notification. It has the event's time, and how often the alert had
+/// fired by then.
 #[derive(Clone, Copy, Debug)]
 pub struct Dated {
     pub firing_number: u64,
@@ -94,13 +95,13 @@ pub(super) fn continues(lower: &Alert, higher: &Alert) -> bool {
         && lower.updated_at > higher.updated_at
 }
 
-/// Whether the resolution at `end` in one copy of an alert, `lower`, also ends the copy `higher`, which has counted
-/// more firings. Example: this node has had firing 3 since time 160, and a peer that missed two firings resolves its
-/// firing 1 at 170.
+/// Whether a resolution on one node also ends the alert on a node that has counted more firings of it. `lower` is the
+/// copy that was resolved at `end`, and `higher` is the copy with the higher count. Example: this node has had firing 3
+/// since time 160, and a peer that missed two firings resolves its firing 1 at 170.
 ///
-/// There are two exceptions. The peer's clock may be so far ahead that it takes each firing post for a resolution. Or
-/// the peer was paused, and read a firing post only after its `endsAt`. The sign of that is a firing post with the same
-/// start between `end` and the resolution's arrival.
+/// A resolution is not trusted if the peer may have mistaken a firing post for it. That happens if the peer's clock is
+/// far ahead, or if the peer was paused and read the post only after its `endsAt`. The sign of such a pause is a firing
+/// post with the same start between `end` and the resolution's arrival.
 pub(super) fn ends_higher(lower: &Alert, end: Time, higher: &Alert) -> bool {
     let is_doubtful = |end| lower.fires_until() <= Some(end) && clock::is_after(lower.updated_at, end, CLOCK_WRONG);
     let goes_on = lower.newest_start() == higher.newest_start()
@@ -147,9 +148,9 @@ pub fn precedes_notified(end: Dated, notified: Dated) -> bool {
     end.firing_number < notified.firing_number && end.at <= notified.at
 }
 
-/// Whether an alert's resolution, posted at `end_posted_at`, belongs to an earlier firing than the one that an
-/// Alertmanager notified at `notified_at`. It must be older by a margin, because Alertmanager sends alerts as they were
-/// before it waited for its peers.
+/// Whether an alert was resolved clearly before an Alertmanager notified it as firing, so that it must have fired
+/// again. `end_posted_at` is when the resolution was posted, and `notified_at` the time of the notification. A margin
+/// applies, because Alertmanager sends alerts as they were before it waited for its peers.
 #[must_use]
 pub fn precedes_alertmanagers(end_posted_at: Time, notified_at: Time) -> bool {
     notified_at - end_posted_at > ALERTMANAGER_WAIT_MAX

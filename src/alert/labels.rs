@@ -68,9 +68,9 @@ impl Hasher for FingerprintHasher {
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Labels {
     names: Arc<Names>,
-    /// A header followed by the concatenated values, or empty if there are no labels. The header is in the same string
-    /// to save an allocation. It has the end offset of each value in base-128 digits, which are valid one-byte UTF-8,
-    /// after one byte that gives the number of digits per offset.
+    /// All label values in one string: a header followed by the concatenated values, or empty if there are no labels.
+    /// The header has the end offset of each value, and is in the same string to save an allocation. Offsets are
+    /// written in base 128, so each digit is valid UTF-8. The first byte gives the number of digits per offset.
     values: Arc<str>,
 }
 

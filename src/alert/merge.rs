@@ -17,8 +17,8 @@ pub enum Change {
     New,
     /// The alert was resolved explicitly. Expiry is not reported as a change.
     Resolved,
-    /// The alert had ended, and fires again. That counts as a new firing, unless the alert had only expired here
-    /// because this node missed posts.
+    /// The alert had ended, and fires again. Its count of firings goes up, unless it had only expired here because this
+    /// node missed posts.
     Refired,
     /// The alert's annotations, generator URL, start or count of firings (`firing_number`) changed.
     Changed,
@@ -30,14 +30,16 @@ pub enum Change {
     /// whether the alert also changed in a way that has to be sent to the peers.
     Confirmed { is_news: bool },
     /// The alert was posted again with the same content, but still has to be written to disk and sent to the peers.
-    /// Either its end has moved much later, or this second post shows that it is not a one-time event.
+    /// Either its end has moved much later, or this is its second post. That matters because an alert that was posted
+    /// only once is treated differently after a restart.
     Extended,
-    /// Only `ends_at` and `updated_at` moved.
+    /// The alert was posted again with the same content, so only its `ends_at` and `updated_at` moved.
     Refreshed,
 }
 
 impl Change {
-    /// Whether the change has to be written to disk.
+    /// Whether the alert has to be written to disk after this change. A routine repeat of a post does not need that,
+    /// even if it brings new annotations.
     #[must_use]
     pub fn needs_disk_write(self) -> bool {
         self.is_news() && self != Change::Reworded
@@ -58,7 +60,8 @@ impl Change {
         }
     }
 
-    /// Whether the change has to be sent to peers.
+    /// Whether the alert has to be sent to the peers after this change. A repeated post that only moves the alert's end
+    /// a little does not need that.
     #[must_use]
     pub fn is_news(self) -> bool {
         !matches!(self, Change::Confirmed { is_news: false } | Change::Refreshed)
@@ -171,12 +174,12 @@ pub fn change_between(old: &Alert, new: &Alert, now: Time) -> Change {
     }
 }
 
-/// Whether a repeated post, which moved the end of `alert` from `old_end`, has to be written to disk and sent to peers.
-/// That is needed when the end that they know could soon pass.
+/// Whether a repeated post of `alert` has to be written to disk and sent to peers. That is needed when the `endsAt`
+/// that the disk and the peers have could soon pass. `old_end` is the alert's end before this post.
 ///
-/// For an alert that is posted shortly before its end, it is needed if the post came when `old_end` was near. For a
-/// distant end, time is divided into steps of at most half the remaining time, and it is needed whenever the end moves
-/// into another step. So the last written end need not be remembered.
+/// If the alert's end is near, the answer is yes when the post came shortly before `old_end`. If it is distant, time is
+/// divided into steps of at most half the remaining time, and the answer is yes when the end moves into another step.
+/// So the last written end need not be remembered.
 pub(super) fn is_extension(old_end: Option<Time>, alert: &Alert, now: Time) -> bool {
     if alert.explicit {
         return false;

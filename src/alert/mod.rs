@@ -75,8 +75,8 @@ pub struct Alert {
 pub struct Zone(pub i16);
 
 impl Zone {
-    /// Stands for the local time zone of the machine that displays the time. It is used when a posted alert leaves out
-    /// its start or end.
+    /// A special value that means the local time zone of this machine, rather than a fixed offset. It is used when a
+    /// posted alert leaves out its start or end.
     pub const LOCAL: Zone = Zone(i16::MIN);
 
     /// Returns the offset in seconds east of UTC, or `None` for [`Zone::LOCAL`].
@@ -268,9 +268,10 @@ impl Entry {
         phase::grace_lasts(self.grace_until(), now)
     }
 
-    /// For an alert that was loaded from disk and not confirmed since, returns until when it is kept from causing
-    /// notifications. That is normally the alert's end. An alert that may never be posted again
-    /// ([`Alert::outlasts_restart`]) waits only for a grace period after the restart. `None` for all other alerts.
+    /// Returns until when an alert that was loaded from disk causes no notification, because it may be outdated. That
+    /// is normally the alert's end. For an alert that may never be posted again ([`Alert::outlasts_restart`]), it is
+    /// the end of a grace period after the restart. `None` if the alert is not from disk, or a post or a peer has
+    /// confirmed it.
     #[must_use]
     pub fn unconfirmed_until(&self) -> Option<Time> {
         if self.source() != Source::Disk {
@@ -305,8 +306,8 @@ impl Entry {
         self.weight.load(Ordering::Relaxed) as usize
     }
 
-    /// Returns a hash of the set of receivers to which the alert is routed. When memory is full, alerts are evicted
-    /// from the set that uses the most.
+    /// Returns a hash of the set of receivers to which the alert is routed. The store adds up memory use per set, and
+    /// evicts alerts from the largest set when memory is full.
     #[must_use]
     pub fn destination(&self) -> u16 {
         self.destination.load(Ordering::Relaxed)

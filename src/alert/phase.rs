@@ -82,13 +82,13 @@ pub struct PostGaps {
     pub last_post: Option<Time>,
     /// Whether a load balancer was recently seen to spread the posts of one alert over the nodes.
     pub is_balanced: bool,
-    /// Whether this node may have been started on a copy of another node's data directory, while that node is still
-    /// running. It is assumed if the data is a cluster node's, but this node runs without clustering and has received
-    /// no alerts.
+    /// Whether this node may have been started on a copy of another node's data directory. The other node may then
+    /// still be running, and receive the posts. This is assumed if the data comes from a cluster, but this node runs
+    /// without clustering and has received no alerts.
     pub may_be_copy: bool,
     pub answered: Answered,
-    /// How far this node's clock is ahead of a peer's. It is set only while no majority of nodes shows which of the two
-    /// clocks is right.
+    /// How far this node's clock is ahead of a peer's, which would make alerts expire too early here. It is set only
+    /// while it is unknown which clock is right, because no majority of nodes agrees with either.
     pub clock_lead: TimeDelta,
 }
 
@@ -126,8 +126,8 @@ impl Phase {
         Phase::of(alert, source, grace_until, &PostGaps::default(), now)
     }
 
-    /// Returns the alert's new phase once the notification log shows that a client has resolved it. That is always
-    /// [`Phase::Ended`], or `None` if the phase is that already.
+    /// Returns the phase to which an alert moves when the notification log shows that a client has resolved it. The
+    /// result is [`Phase::Ended`], or `None` if the alert is already in that phase.
     #[must_use]
     pub fn after_logged_end(self) -> Option<Self> {
         (self != Phase::Ended).then_some(Phase::Ended)
@@ -155,9 +155,9 @@ pub(super) fn grace_lasts(until: Option<Time>, now: Time) -> bool {
 }
 
 impl PostGaps {
-    /// Whether an unreachable peer may have received a later post of `alert`, which expired here at `end`. That is
-    /// ruled out if this node normally gets every post itself, unless it is cut off from both Prometheus and most
-    /// peers.
+    /// Whether `alert` may still be firing although it expired here at `end`, because a later post may have gone to a
+    /// peer that is now unreachable. A node that normally receives every post itself answers no, unless it is cut off
+    /// from both Prometheus and most peers.
     fn peer_may_have_later_post(&self, alert: &Alert, source: Source, end: Time) -> bool {
         let got_all = source == Source::Sender && !self.is_balanced;
         let hears_senders = || self.last_post > Some(end - (end - alert.updated_at) / 2);
@@ -171,8 +171,9 @@ impl PostGaps {
 }
 
 impl Alert {
-    /// Whether the alert is trusted after a restart without being posted again. That holds for a one-time event, and
-    /// for an alert that ends an hour or more after its last post, because neither may be posted again before its end.
+    /// Whether an alert loaded from disk may be notified after a restart without being posted again. This applies to
+    /// alerts that may get no further post before they end: one-time events ([`Alert::is_event`]), and alerts that end
+    /// an hour or more after their last post.
     #[must_use]
     pub fn outlasts_restart(&self) -> bool {
         self.is_event() || self.ends_at.is_none_or(|end| end - self.updated_at > LONG_LIFETIME)

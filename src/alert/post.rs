@@ -29,7 +29,8 @@ pub enum PostEffect {
     Ends,
     /// The post is a late resolution of an earlier firing of the alert, and is ignored.
     Outdated,
-    /// The post replaces the alert entirely, because the alert's times come from a clock that was far ahead.
+    /// The post overwrites the stored alert entirely, because the stored timestamps come from a clock that was far
+    /// ahead.
     Replaces,
 }
 

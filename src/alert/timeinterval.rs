@@ -57,8 +57,8 @@ impl TimeInterval {
         self.specs.iter().any(|spec| spec.contains(time))
     }
 
-    /// Returns for how many minutes after `time`, from 1 to 60, the result of [`Self::contains`] is sure to stay the
-    /// same. A search can skip that far ahead. `time` must be a whole minute.
+    /// Returns for how many minutes the interval is sure to neither begin nor end after `time`, from 1 to 60. A search
+    /// for its next start or end can skip that far ahead. `time` must be a whole minute.
     #[must_use]
     pub fn steady_minutes(&self, time: Time) -> i64 {
         let of_spec = |spec: &Spec| {

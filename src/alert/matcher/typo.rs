@@ -54,8 +54,9 @@ impl Matcher {
         Some((typo, meant.ok()?))
     }
 
-    /// Returns an equivalent regex matcher that is spelt so that it causes no typo warning ([`Matcher::typo`]). It is
-    /// suggested to users who did mean what they wrote. `None` if no such spelling is found.
+    /// Returns another spelling of this matcher that matches the same values, but causes no typo warning
+    /// ([`Matcher::typo`]). It is suggested to users whose matcher only looks mistyped. The result is a regex matcher,
+    /// or `None` if no such spelling is found.
     #[must_use]
     pub fn deliberate(&self) -> Option<Matcher> {
         let op = MatchOp::from_flags(true, self.op.is_equal());
@@ -152,7 +153,8 @@ fn expression(pattern: &str, prepare: fn(&str) -> String) -> String {
     if expression == ".*" { ".+".to_owned() } else { expression }
 }
 
-/// Turns a shell's `*` into `.*`, and leaves a star that repeats a wildcard, a group or a class.
+/// Replaces each shell wildcard `*` in `pattern` with the regular expression `.*`. A star that is already regex syntax
+/// stays, as in `.*`, `(ab)*` or `[0-9]*`.
 fn with_wildcards(pattern: &str) -> String {
     let mut out = String::new();
     for c in pattern.chars() {

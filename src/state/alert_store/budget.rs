@@ -18,12 +18,12 @@ use crate::{
 
 /// The estimated number of bytes that an alert takes in all tables of a node, apart from its texts.
 const ALERT_BYTES: usize = 600;
-/// If an `alertname` has only one alert, of at most this many bytes, that alert is not evicted to make room for another
-/// name. Otherwise, in a storm of many names, each alert would evict the one before it, and none would last until its
-/// notification.
+/// An alert of at most this many bytes is protected from eviction if it is the only one with its `alertname`: it does
+/// not give way to another name. Otherwise, in a storm of many names, each new alert would evict the previous one
+/// before that was notified.
 const SINGLE_BYTES_MAX: usize = 16 << 10;
 
-/// Returns the number of bytes that `alert` is charged to the memory budget.
+/// Returns the estimated memory use of `alert` in bytes, which counts towards `--alerts.max-memory`.
 pub(super) fn weight(alert: &Alert) -> usize {
     ALERT_BYTES + alert.labels.size() + alert.annotations.size() + alert.generator_url.len()
 }
@@ -88,7 +88,7 @@ impl NameId {
         NameId { destination, hash: (xxh64(name.as_bytes(), 0) >> 32) as u32 }
     }
 
-    /// Returns the range of the ids of all alert names that are routed to the same set of receivers as this one.
+    /// Returns a range of map keys that covers every alert name with the same set of receivers as `self`.
     pub fn neighbours(self) -> RangeInclusive<NameId> {
         NameId { hash: 0, ..self }..=NameId { hash: u32::MAX, ..self }
     }
@@ -102,16 +102,17 @@ impl NameId {
 #[derive(Debug, Default)]
 struct Destination {
     bytes: usize,
-    /// The alert names that are routed to this set of receivers, each as `(is evictable, bytes, id)`. The last element
-    /// is thus the largest name that can lose an alert.
+    /// The alert names that are routed to one set of receivers, sorted to choose an alert to evict. Each element says
+    /// whether the name may lose an alert, how many bytes its alerts use, and which name it is. The last element is the
+    /// first to lose an alert.
     names: BTreeSet<(bool, usize, NameId)>,
 }
 
 #[derive(Debug, Default)]
 struct NameUsage {
     bytes: usize,
-    /// The alerts with this `alertname`, the newest last. The newest is evicted first, since it is the least likely to
-    /// have been notified.
+    /// The alerts that share one `alertname` and one set of receivers, the newest last. The newest is evicted first,
+    /// since it is the least likely to have been notified.
     alerts: Vec<Fingerprint>,
 }
 
@@ -135,7 +136,7 @@ pub(super) enum Admission {
 pub(super) struct Budget {
     pub limit: usize,
     used: usize,
-    /// The number of bytes that the dispatcher's groups take.
+    /// The memory in bytes that the dispatcher's alert groups use. It counts towards the same limit as the alerts.
     pub groups: usize,
     names: HashMap<NameId, NameUsage>,
     destinations: BTreeMap<u16, Destination>,
@@ -154,8 +155,8 @@ impl Budget {
         self.used() > self.limit / 4 * 3
     }
 
-    /// Returns the memory limit in bytes plus a reserve of one eighth. The reserve lets in serious alerts when the
-    /// budget is full.
+    /// Returns the memory limit in bytes plus a reserve of one eighth. When memory is full, the reserve still lets in
+    /// the first alert of a name if it is more severe than "warning", or reports an undelivered notification.
     fn hard_limit(&self) -> usize {
         self.limit.saturating_add(self.limit / 8)
     }
@@ -220,8 +221,9 @@ impl Budget {
         self.newest_of(name)
     }
 
-    /// Finds the set of receivers whose alerts use the most memory, and returns one alert of its largest `alertname`.
-    /// `None` if each name in that set has only one small alert.
+    /// Returns a sample alert of the `alertname` that is filling the memory budget. It first picks the set of receivers
+    /// with the highest memory use, and then the largest name routed to that set. `None` if each name there has only
+    /// one small alert.
     pub fn of_largest(&self) -> Option<Fingerprint> {
         let &(is_evictable, _, name) = self.largest()?.names.last()?;
         if is_evictable { self.newest_of(name) } else { None }

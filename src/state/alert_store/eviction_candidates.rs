@@ -40,11 +40,12 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl EvictionCandidates {
-    /// Takes an alert to evict from the list of candidates, or returns `None` if none is suitable. It prefers an alert
-    /// of `name`, and then any alert that was loaded from disk and may have ended meanwhile.
+    /// Picks a resolved or unconfirmed alert to evict, so that a new alert with the `alertname` `name` fits into
+    /// memory. `None` if none is suitable. An alert with the same name is the first choice. The second is one that was
+    /// loaded from disk and may have ended meanwhile.
     ///
-    /// With `from_any_name`, any other candidate with the same receivers will do too. The caller does not allow that
-    /// for the alerts of a storm, which would otherwise cost other alerts their "resolved" notification.
+    /// If `from_any_name` is set, the third choice is a candidate with another name but the same receivers. The caller
+    /// does not set it for an alert storm, because an evicted alert may lose its "resolved" notification.
     pub fn take(&mut self, name: NameId, from_any_name: bool, entries: &Entries, now: Time) -> Option<Fingerprint> {
         if (now - self.searched_at).abs() >= SEARCH_INTERVAL {
             self.search(entries, now);

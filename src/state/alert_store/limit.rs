@@ -25,8 +25,8 @@ pub(super) struct Limiter {
 /// The alerts of one `alertname` that count towards the limit.
 #[derive(Debug, Default)]
 struct AlertsOfName {
-    /// The alerts of one name, ordered by end time. The time here may be too early, because it is not updated when a
-    /// repeated post only extends the alert.
+    /// The alerts of one `alertname`, ordered by end time. A stored end time may be too early, because it is not
+    /// updated when a repeated post only extends the alert.
     by_end: BTreeSet<(Time, Fingerprint)>,
     end_of: HashMap<Fingerprint, Time>,
 }
@@ -64,7 +64,8 @@ impl Limiter {
         admitted
     }
 
-    /// Counts an alert from a peer or from the disk, even if its name is at the limit.
+    /// Counts an alert from a peer or from the disk towards `--alerts.per-alertname-limit`. Unlike a posted alert, it
+    /// is counted even if its name is already at the limit.
     pub(super) fn count(&mut self, entry: &Entry) {
         if self.limit > 0 {
             let end = end_of(entry);

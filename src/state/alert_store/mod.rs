@@ -43,9 +43,8 @@ pub use self::{
     dropped::{DropCause, DroppedNames},
 };
 
-/// Returns until when an outdated copy of the resolved `alert`, on an offline node or in a backup, may still be firing.
-/// The resolution has to be stored and replicated until then. `None` if no post resolved the alert, or if it never
-/// fired.
+/// Returns until when the resolution of `alert` has to be stored and replicated. Until then an offline node or a backup
+/// may have an outdated copy that still fires. `None` if no post resolved the alert, or if it never fired.
 #[must_use]
 pub fn copies_fire_until(alert: &Alert) -> Option<Time> {
     if !alert.explicit {
@@ -80,8 +79,8 @@ pub struct PutOutcome {
     pub limited: Vec<Box<str>>,
     /// The number of new firing alerts that were refused because the memory budget is full.
     pub refused: usize,
-    /// The time of the latest earlier post of these alerts that a peer received and this node did not. `None` if no
-    /// such post is known. A missed post suggests that a load balancer spreads posts over the nodes.
+    /// Evidence that a load balancer spreads posts over the nodes. It is set if an alert of this batch was previously
+    /// posted only to a peer, and holds the time of that post. If there are several, the latest counts.
     missed_post: Option<Time>,
 }
 
@@ -92,8 +91,8 @@ pub struct Usage {
     pub limit: usize,
     /// When an alert was last refused or evicted for lack of memory. `None` if that has never happened.
     pub full_at: Option<Time>,
-    /// The `alertname` that uses the most memory, within the set of receivers whose alerts use the most. `None` if each
-    /// name in that set has only one small alert.
+    /// The `alertname` that is filling the memory budget. Alerts are first grouped by their set of receivers, and this
+    /// is the largest name in the largest set. `None` if each name there has only one small alert.
     pub largest: Option<String>,
 }
 
@@ -120,7 +119,8 @@ impl Alerts {
         }
     }
 
-    /// Returns the detector that notices when the process was paused.
+    /// Returns the detector that notices when this process did not run for a while, and so may have missed posts of
+    /// alerts.
     #[must_use]
     pub fn pauses(&self) -> &Pauses {
         &self.pauses
@@ -160,8 +160,8 @@ impl Alerts {
         self.write().insert(alert, Source::Peer, now)
     }
 
-    /// Like [`Alerts::insert`], for an alert that the peer has only loaded from its disk, and so cannot confirm as
-    /// current.
+    /// Merges a peer's copy of an alert that may be outdated: the peer loaded it from disk, and has not seen it posted
+    /// since. Otherwise like [`Alerts::insert`].
     pub fn insert_only_on_disk(&self, alert: &Alert, now: Time) -> Option<(Arc<Entry>, Change)> {
         self.write().insert(alert, Source::Disk, now)
     }
@@ -181,9 +181,9 @@ impl Alerts {
         true
     }
 
-    /// Charges `groups_bytes`, the current size of all groups, to the memory budget, and evicts alerts if it is
-    /// exceeded. Returns all alerts evicted since the last call, which the caller has to remove from the rest of the
-    /// node.
+    /// Evicts alerts if memory use is too high, and returns all alerts evicted since the last call. The caller has to
+    /// remove them from the rest of the node. `groups_bytes` is the current size of all alert groups, which counts
+    /// towards the memory limit too.
     pub fn take_evicted(&self, groups_bytes: usize, now: Time) -> Vec<Arc<Entry>> {
         let mut inner = self.write();
         inner.budget.groups = groups_bytes;
@@ -216,7 +216,7 @@ impl Alerts {
         self.write().set_routing(routing);
     }
 
-    /// The bytes of the budget that are in use.
+    /// Returns how many bytes currently count towards the memory limit for alerts (`--alerts.max-memory`).
     #[must_use]
     pub fn memory_used(&self) -> usize {
         self.read().budget.used()
@@ -236,7 +236,8 @@ impl Alerts {
         self.read().dropped.clone()
     }
 
-    /// Whether the memory budget was full or nearly full for a new alert within the last hour.
+    /// Whether memory for alerts is short: within the last hour, a new alert arrived while `--alerts.max-memory` was
+    /// reached or nearly reached.
     #[must_use]
     pub fn is_crowded(&self, now: Time) -> bool {
         self.read().is_crowded(now)
@@ -259,8 +260,9 @@ impl Alerts {
         self.post_tracker.lock().clock_lead = lead;
     }
 
-    /// Returns the facts that tell whether this node may have missed posts of alerts. If the process was just paused
-    /// for long, it first postpones the expiry of the affected alerts, so that Prometheus can post them again.
+    /// Returns the facts that tell whether this node may have missed posts of alerts, such as a recent restart. As a
+    /// side effect, if the process has just resumed from a long pause, it gives Prometheus time to post alerts again
+    /// before they expire.
     #[must_use]
     pub fn post_gaps(&self) -> PostGaps {
         // The lock keeps another caller from finding the pause already taken, but the grace periods not yet set.

@@ -12,9 +12,11 @@ use crate::{
     },
 };
 
-/// Returns until when the node waits for `alert` to be posted again, after a restart or a pause that ended at `from`.
-/// The wait is half of the time from a post to its `endsAt`, within fixed bounds. Prometheus posts four times in that
-/// span, so an alert without a post by then is over.
+/// Returns until when the node waits for `alert` to be posted again. `from` is the time at which the node restarted, or
+/// resumed after a pause.
+///
+/// The wait is half of the time from a post to its `endsAt`, within fixed bounds. Prometheus normally posts four times
+/// before `endsAt`, so an alert without a post by then is over.
 pub(super) fn grace_until(alert: &Alert, from: Time) -> Time {
     let Some(end) = alert.ends_at else { return from + GRACE_MAX };
 
@@ -59,8 +61,8 @@ impl PostTracker {
         self.may_be_copy = false;
     }
 
-    /// Records a sign of a load balancer: an alert has arrived here, but its previous post, at `missed`, went only to a
-    /// peer.
+    /// Records a sign that a load balancer spreads posts over the nodes: an alert was just posted here, but its
+    /// previous post went only to a peer. `missed` is the time of that previous post.
     pub fn note_missed(&mut self, missed: Time, clock: &Clock) {
         if missed > self.started_at {
             self.balanced_at = Some(clock.monotonic());

@@ -40,16 +40,17 @@ pub(super) struct Table {
     texts: Interner,
     pub budget: Budget,
     routing: Routing,
-    /// Whether each alert's set of receivers has been computed for the memory budget. These sets only decide what to
-    /// evict, so they are not computed until the budget is full.
+    /// Whether the stored alerts have been routed to find their receivers. The store needs the receivers only to choose
+    /// alerts to evict, so it does not route them until memory is full.
     is_routed: bool,
     /// The alerts that were evicted, and have yet to be removed from the rest of the node.
     pub evicted: Vec<Arc<Entry>>,
     pub dropped: DroppedNames,
     /// When an alert was last refused or evicted for lack of memory.
     pub full_at: Option<Time>,
-    /// When a new alert last found the memory budget nearly full. Waiting until it is completely full is not enough: a
-    /// node that gets its alerts from a full peer may never fill up itself.
+    /// When a new alert last arrived while memory for alerts was nearly full. The store then counts memory as short. It
+    /// cannot wait until memory is completely full, because a node that gets its alerts from a full peer may never fill
+    /// up itself.
     crowded_at: Option<Time>,
 }
 
@@ -217,7 +218,8 @@ impl Table {
         self.is_routed = false;
     }
 
-    /// Computes the destination (set of receivers) of each alert for the budget, unless that was already done.
+    /// Routes every stored alert to find its receivers, unless that was already done. The receivers decide which alerts
+    /// are evicted when memory is full.
     pub fn route_all(&mut self) {
         if self.is_routed {
             return;
@@ -325,8 +327,8 @@ fn has_ended(entry: &Entry, alert: &Alert, now: Time) -> bool {
     alert.explicit || (alert.resolved_at(now) && !entry.is_in_grace(now))
 }
 
-/// Whether a peer's copy `record` confirms an alert that this node has only loaded from disk. `current` is this node's
-/// copy, and `merged` is the result of merging the two.
+/// Whether a peer's copy `record` shows that an alert which this node loaded from disk is still up to date. `current`
+/// is this node's copy, and `merged` is the result of merging the two.
 fn peer_vouches(entry: &Entry, current: &Alert, record: &Alert, merged: &Alert, now: Time) -> bool {
     let only_on_disk = entry.source() == Source::Disk && !current.explicit;
     let is_record_older = record.has_expired(now) && !merged.resolved_at(now);
@@ -366,8 +368,9 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     }
 }
 
-/// Applies `posted` to an alert that is already stored, and returns the kind of change. If the alert's previous post
-/// went only to a peer, `missed` is raised to the time of that post.
+/// Applies `posted` to an alert that is already stored, and returns the kind of change. `missed` is an output that
+/// helps to detect a load balancer: it collects the latest time at which an alert was posted to a peer but not to this
+/// node.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
     let mut alert = entry.lock();
     let source = entry.source();

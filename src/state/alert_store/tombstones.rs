@@ -18,8 +18,8 @@ use crate::{
 /// The maximum number of tombstones, the small records of garbage-collected alerts. This many take about 12 MB. Beyond
 /// it the oldest is dropped, because the peers have garbage-collected that alert too by then.
 const TOMBSTONES_MAX: usize = 200_000;
-/// One tombstone (the record of a garbage-collected alert) is allowed per this many bytes of `--alerts.max-memory`.
-/// That limits tombstones to a sixteenth of that memory.
+/// Limits the number of tombstones, the small records of garbage-collected alerts. Their maximum number is
+/// `--alerts.max-memory` divided by this value, so they use at most a sixteenth of that memory.
 const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
 
 #[derive(Debug)]
@@ -75,9 +75,9 @@ impl Tombstones {
         }
     }
 
-    /// Returns the firing number (the count of firings) for an alert that is being added to the store, and removes its
-    /// tombstone. Without a tombstone the number is 1. Otherwise it is the remembered number, plus one if the alert
-    /// `fires`.
+    /// Returns how often an alert that is being added to the store has fired. The result is 1 if the alert is unknown.
+    /// If it was garbage-collected earlier, its remembered count is taken out of this table, and is raised by one if
+    /// `fires` is set.
     pub(super) fn firing_number_for(&mut self, fingerprint: Fingerprint, fires: bool) -> u64 {
         match self.by_alert.remove(&fingerprint) {
             Some(tombstone) if fires => u64::from(tombstone.firing_number) + 1,

@@ -93,9 +93,9 @@ impl LogEntry {
     }
 }
 
-/// Infers the firing number (the count of firings) of an alert that Alertmanager notified as firing at `at`. If the
-/// alert's history `prior` ends with an earlier "resolved", the alert has fired again and gets the next number. The
-/// alert store will count the same way when the alert is posted.
+/// Infers how often an alert has fired, for a "firing" notification that Alertmanager sent at `at`. `prior` is the
+/// alert's notification history so far. If that ends with an earlier "resolved", the count goes up by one. The alert
+/// store will count the same way when the alert is posted.
 fn number_of_listed_firing(prior: &History, at: Time) -> u64 {
     let highest = prior.highest_firing_number().max(LOWEST_FIRING_NUMBER);
     match prior.last_status() {

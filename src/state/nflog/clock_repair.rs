@@ -1,4 +1,5 @@
-//! Repairs an entry that a wrong clock has dated far ahead, since it would win over all later notifications. Pure.
+//! Repairs a notification log entry whose timestamps lie far in the future because a clock was wrong. Left alone, such
+//! an entry would win every merge against later notifications. Pure.
 
 use super::{
     entry::LogEntry,

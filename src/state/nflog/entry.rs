@@ -23,19 +23,21 @@ use crate::{
 /// The notification history of one group at one integration of a receiver.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogEntry {
-    /// The number of notifications so far. A node that notifies writes the highest count that it has seen, plus one.
+    /// How many notifications have been logged for this group and integration. A node that notifies writes the highest
+    /// count that it has seen, plus one.
     pub log_count: u64,
     /// When the receiver answered the newest notification.
     pub notified_at: Time,
     /// The time of the group's flush that led to the newest notification. All nodes count later flushes and
     /// `repeat_interval` from this time, so a slow receiver does not shift them.
     pub due_at: Time,
-    /// When the log entry expires, and is no longer sent to peers. An expired entry is still kept while it lists an
-    /// alert as firing and that alert's group may yet extend it.
+    /// When the log entry expires, and is no longer sent to peers. An expired entry is not deleted while it lists a
+    /// stored alert as firing, because the next flush of the group may extend the entry.
     pub expires_at: Time,
     /// The data that the integration keeps about the group, such as the id of a chat thread.
     pub receiver_data: ReceiverData,
-    /// When the notification that set `receiver_data` was answered. In a merge, the newer data wins.
+    /// When the integration's own data in `receiver_data`, such as a chat thread's id, was last set by a notification.
+    /// When two copies of the log entry are merged, the newer data wins.
     pub receiver_data_at: Time,
     pub(super) history: Histories,
 }
@@ -82,9 +84,9 @@ impl LogEntry {
         self.history(hash).is_some_and(History::may_be_firing)
     }
 
-    /// Returns the value to store in the log entry for `end`, an alert's end that has not been notified yet. Returns
-    /// `None` if there is nothing to store: the alert was not last notified as firing, its end is already recorded, or
-    /// `end` belongs to an earlier firing.
+    /// Prepares a note for the log entry that an alert has stopped firing, before the receiver is told. Returns the
+    /// alert's hash and the end to store. `None` if no note is needed: the alert was not last notified as firing, its
+    /// end is already recorded, or `end` belongs to an earlier firing.
     #[must_use]
     pub fn note_of(&self, end: End) -> Option<(AlertHash, LatestEnd)> {
         let history = self.history(end.alert)?;
@@ -108,7 +110,8 @@ impl LogEntry {
         self.history.iter()
     }
 
-    /// Whether the node with `node_hash` sent a notification that was answered at or after `since`.
+    /// Whether this log entry records a notification that a given node delivered at or after `since`. `node_hash` is
+    /// the hash of that node's name.
     #[must_use]
     pub fn has_notification_by(&self, node_hash: NodeHash, since: Time) -> bool {
         let fired = |history: &History| history.fired.map(|status| (status.node_hash, status.answered_at));
@@ -118,20 +121,22 @@ impl LogEntry {
         statuses.any(|(by, answered_at)| by == node_hash && answered_at >= since)
     }
 
-    /// Whether the receiver may believe that some alert fires.
+    /// Whether the receiver may believe that at least one alert of the group is firing, judging by the notifications
+    /// that it was sent.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.history.iter().any(|(_, history)| history.may_be_firing())
     }
 
-    /// Whether the last notification had no firing alert, going by either request time or answer time. A paging service
-    /// may then have closed the group's incident, even if some alert was never notified as resolved.
+    /// Whether the group's last notification had no firing alert. A paging service may then have closed the incident,
+    /// even if some alert was never notified as resolved. Notifications can overlap, so both the last one started and
+    /// the last one answered count.
     #[must_use]
     pub fn may_be_closed(&self) -> bool {
         self.history.may_be_closed()
     }
 
-    /// Merges another copy into this one.
+    /// Merges `other`, another copy of the same notification log entry, into `self`.
     pub fn join(&mut self, other: &LogEntry) {
         self.log_count = self.log_count.max(other.log_count);
         self.notified_at = self.notified_at.max(other.notified_at);
@@ -193,8 +198,9 @@ impl LogEntry {
         entry
     }
 
-    /// Returns a copy of the log entry `current` that records the alerts' ends given in `notes`, and is kept for at
-    /// least `retention` from `now`. This does not count as a notification, and does not move the group's flush times.
+    /// Returns a copy of the log entry `current` which records that some alerts have stopped firing. `notes` lists
+    /// those alerts and their ends. The copy is kept for at least `retention` from `now`. It does not count as a
+    /// notification, and does not move the group's flush times.
     #[must_use]
     pub fn noted(
         current: Option<&LogEntry>,
@@ -317,9 +323,11 @@ pub struct Delivered {
     pub prior_entry: Option<Arc<LogEntry>>,
     /// The time of the flush that the notification belongs to.
     pub due: Time,
-    /// When the request began, by this node's clock as corrected against its peers.
+    /// When the request to the receiver began. The time is from this node's clock, corrected for its offset from the
+    /// peers' clocks.
     pub requested_at: Time,
-    /// When the receiver answered, by this node's clock as corrected against its peers.
+    /// When the receiver answered the notification. The time is from this node's clock, corrected for its offset from
+    /// the peers' clocks.
     pub answered_at: Time,
     /// The firing alerts of the notification. Each is given by its hash and its firing number, which counts how often
     /// the alert has fired.

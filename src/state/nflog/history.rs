@@ -23,8 +23,9 @@ pub struct Fired {
     pub requested_at: Time,
     /// How often the alert had fired, counting from 1, when the notification at `requested_at` was sent.
     pub firing_number: u64,
-    /// The time (`answered_at`) of the alert's last "resolved" notification, as far as the sender of this "firing"
-    /// notification knew. `None` if it knew of none. It shows which of the two came first, without comparing clocks.
+    /// When the alert was last notified as resolved, according to the node that sent this "firing" notification. `None`
+    /// if that node knew of no "resolved". A merge uses it to put the two notifications in order without comparing the
+    /// nodes' clocks.
     pub saw: Option<Time>,
 }
 
@@ -40,8 +41,9 @@ pub struct Resolved {
     pub explicit: bool,
     /// The alert's end, as the notification gave it.
     pub ends_at: Time,
-    /// The time (`answered_at`) of the alert's last "firing" notification, as far as the sender of this "resolved"
-    /// notification knew. `None` if it knew of none. It shows which of the two came first, without comparing clocks.
+    /// When the alert was last notified as firing, according to the node that sent this "resolved" notification. `None`
+    /// if that node knew of no "firing". A merge uses it to put the two notifications in order without comparing the
+    /// nodes' clocks.
     pub saw: Option<Time>,
 }
 
@@ -54,9 +56,11 @@ impl Resolved {
     }
 }
 
-/// The latest end of an alert that any node has seen, whether it was notified or not. It keeps a stale copy of the
-/// alert from being notified as firing. A merge prefers the higher firing number, then an explicit resolution, then the
-/// later time.
+/// Records in the notification log that an alert has stopped firing, even if the receiver has not been told. It keeps a
+/// node with a stale copy of the alert from notifying it as firing.
+///
+/// If nodes saw different ends, the end of the later firing wins. On a tie, a posted resolution wins over an expiry,
+/// and then the later time wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LatestEnd {
     pub firing_number: u64,

@@ -19,8 +19,9 @@ use crate::base::{
     storage::{Table, Value, snapshot::Salvaged},
 };
 
-/// The `log_count` of the marker, an expired dummy entry that shows that Carillon wrote the snapshot file. This value
-/// says that the marker is the file's first record. Release 0.4.0 wrote the marker last, with the count 1.
+/// A flag value for the dummy log entry with which Carillon marks the snapshot files that it writes. Stored as that
+/// entry's `log_count`, it says that the entry comes first in the file. Release 0.4.0 wrote the entry last, with the
+/// value 1.
 const FIRST_IN_FILE: u64 = 2;
 
 /// The group key of the marker, a dummy log entry that shows that Carillon wrote the snapshot file. No real group has
@@ -31,8 +32,9 @@ pub(super) fn is_marker(key: &LogKey) -> bool {
     &*key.group_key == GROUP_KEY
 }
 
-/// Whether `key` is the possibly damaged key of the marker, the dummy entry that shows that Carillon wrote the snapshot
-/// file. The file has no checksums, and one wrong byte must not look as if Alertmanager had removed the marker.
+/// Whether `key` looks like the key of the dummy log entry with which Carillon marks the snapshot files that it writes.
+/// Slight damage is tolerated: the file has no checksums, and one wrong byte must not look as if Alertmanager had
+/// removed the entry.
 pub(super) fn resembles_marker(key: &LogKey) -> bool {
     is_marker(key) || (&*key.receiver, &*key.integration) == ("marker", "none")
 }
@@ -56,9 +58,9 @@ pub(super) struct Marker {
 }
 
 impl Nflog {
-    /// Checks whether Alertmanager has rewritten the snapshot file, which removes Carillon's dummy entry (the marker),
-    /// and if so sets `is_missing`. `bytes` is the file's content, and `file` holds the file's records that are not in
-    /// the database.
+    /// Checks whether Alertmanager has rewritten the snapshot file of the notification log, and records the result in
+    /// `is_missing`. Carillon puts a dummy entry into that file, and Alertmanager drops it. `bytes` is the file's
+    /// content, and `file` holds the file's records that are not in the database.
     pub(super) fn look_for_marker(&self, bytes: &[u8], file: &Salvaged<(LogKey, Read)>) -> Result<(), LoadError> {
         let Some(marked_at) = self.marker.lock().at else { return Ok(()) };
         // A damaged file may have lost its marker, which says nothing about who wrote it.

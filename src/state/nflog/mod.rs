@@ -87,13 +87,14 @@ pub enum LoadError {
     Read { path: String, source: io::Error },
 }
 
-/// What all entries of the notification log together say about one alert.
+/// A summary of what all receivers have been told about one alert, computed from the whole notification log.
 #[derive(Clone, Debug, Default)]
 pub struct Logged {
-    /// Whether some receiver may believe that the alert fires.
+    /// Whether at least one receiver may believe that the alert is firing, judging by the notifications that it was
+    /// sent.
     pub is_open: bool,
-    /// The alert's newest "resolved" notification to any integration. `None` if there is none. An integration is left
-    /// out if it may have been told since that the alert fires.
+    /// The newest "resolved" notification that was sent for the alert, or `None` if there is none. A "resolved" does
+    /// not count if the same integration may have been sent "firing" afterwards.
     pub end: Option<Box<Resolved>>,
 }
 
@@ -271,8 +272,9 @@ impl Nflog {
         }
     }
 
-    /// Trims the log entry of `key`: of the alerts that have left the group, only the most recent keep their history.
-    /// `is_member` says whether an alert is still in the group. Returns the entry, or `None` if there is none.
+    /// Keeps the log entry of `key` small by dropping what it records about alerts that have left the group. Only the
+    /// most recent of those alerts are kept. `is_member` says whether an alert is still in the group. Returns the
+    /// entry, or `None` if there is none.
     ///
     /// This is not replicated, since every node does it for itself. It reaches the disk with the entry's next change.
     pub fn forget_past(&self, key: &LogKey, now: Time, is_member: impl Fn(AlertHash) -> bool) -> Option<Arc<LogEntry>> {
@@ -504,7 +506,8 @@ impl Nflog {
     }
 }
 
-/// The entries, sharded because thousands of groups may be notified at once.
+/// The in-memory map of all notification log entries. It is split into separately locked shards, because thousands of
+/// groups may be notified at once.
 #[derive(Default)]
 struct Shards([Mutex<Shard>; 32]);
 

@@ -12,8 +12,8 @@ const RECENT: usize = 4;
 pub(super) struct Histories {
     /// The history of each alert, sorted by the alert's hash, without duplicates.
     list: Vec<(AlertHash, Arc<History>)>,
-    /// Whether the last notification had no firing alert, so that the receiver may have closed the incident. It is
-    /// cached, because it is asked for each alert of a group and takes a scan of `list`.
+    /// Whether the group's last notification had no firing alert, so that the receiver may have closed the incident.
+    /// The value is cached, because computing it scans all alerts of the log entry, and it is needed once per alert.
     may_be_closed: bool,
 }
 
@@ -72,8 +72,10 @@ impl Histories {
     }
 }
 
-/// Whether the last notification, by request time or by answer time, had no firing alert. `list` has the history of
-/// each alert. All alerts of one notification get the same times, so it is enough to check for a "resolved" that is
+/// Whether a group's last notification had no firing alert, so that the receiver may have closed the incident. `list`
+/// has the notification history of each alert.
+///
+/// All alerts of one notification get the same times. So it is enough to find a "resolved" that was started or answered
 /// later than every "firing".
 fn may_be_closed(list: &[(AlertHash, Arc<History>)]) -> bool {
     let firings = || list.iter().filter_map(|(_, history)| history.fired.as_ref());
@@ -97,8 +99,8 @@ impl FromIterator<(AlertHash, History)> for Histories {
 #[derive(Default)]
 struct Joiner {
     recent: Vec<Arc<History>>,
-    /// The two histories that were merged last, and their result. It is reused if the next alert has the same two
-    /// inputs.
+    /// A cache of the previous merge of two notification histories: both inputs, then the result. The alerts of a group
+    /// often have equal histories, so the next merge can often reuse the result.
     last: Option<[Arc<History>; 3]>,
 }
 

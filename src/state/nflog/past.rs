@@ -12,16 +12,16 @@ use crate::base::{
     durations::{CLOCK_ERROR, RECENT_END},
 };
 
-/// A log entry keeps the histories of this many alerts that have left its group, for up to `--data.retention`. The most
-/// recent ones are kept.
+/// How many former alerts of a group its log entry remembers in the long term, for up to `--data.retention`. The alerts
+/// that changed last are kept.
 pub const PAST_KEPT: usize = 32;
-/// A log entry keeps the histories of at most this many alerts that left its group recently, that is, within
-/// `RECENT_END`.
+/// The most former alerts of a group that its log entry remembers in the short term. This higher limit applies to
+/// alerts that ended or were notified within the last `RECENT_END`.
 const RECENT_KEPT: usize = 512;
 
 impl LogEntry {
-    /// Returns a copy of the log entry in which, of the alerts that have left the group, only the most recent keep
-    /// their history. `None` if there is nothing to drop.
+    /// Returns a smaller copy of the log entry, without the notification histories of alerts that have left the group.
+    /// The most recent of those alerts are kept. `None` if there is nothing to drop.
     ///
     /// `is_current` says whether an alert is in the group. An alert that was firing in the last notification is kept in
     /// any case, because after a restart it may just not have been posted yet.
@@ -31,9 +31,9 @@ impl LogEntry {
         (!past.is_empty()).then(|| self.without(&past))
     }
 
-    /// Drops the old alert histories that a peer's entry `theirs` has added. `self` is the result of merging `theirs`
-    /// with this node's entry `mine`. Without this, two nodes would keep sending each other histories that they have
-    /// already dropped.
+    /// Trims a log entry after a merge, by dropping the histories of long-gone alerts that only the peer still had.
+    /// Otherwise two nodes would keep sending each other what they have already dropped. `self` is the merged entry,
+    /// `mine` this node's copy, and `theirs` the peer's.
     pub fn drop_surplus_from_peer(&mut self, mine: &LogEntry, theirs: &LogEntry, now: Time) {
         if self.histories().len() > mine.histories().len().max(PAST_KEPT) {
             let mut past = self.surplus(now, |_, history| history.last_noted().is_some_and(|at| theirs.is_in_last(at)));

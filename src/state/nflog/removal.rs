@@ -11,9 +11,9 @@ use crate::{
     state::outbox::Kind,
 };
 
-/// How far eviction from the notification log has got: the last notification time of the newest evicted entry. Entries
-/// that are no newer are not accepted back from peers. The time is tracked separately for entries with and without a
-/// firing alert, so that evicting resolved entries does not shut out an old firing one.
+/// Cut-off times that keep peers from sending back the log entries that this node evicted for lack of memory. An entry
+/// is refused if its last notification is no newer than the cut-off. Entries with and without firing alerts have
+/// separate cut-offs, so that evicting resolved entries does not shut out an old firing one.
 #[derive(Debug, Default)]
 pub(super) struct EvictedUntil {
     closed: Option<Time>,

@@ -31,9 +31,9 @@ impl LogEntry {
         history.open_firing().is_some_and(|fired| self.is_in_last(fired.answered_at))
     }
 
-    /// Returns what garbage collection keeps of the log entry, or `None` if the whole entry is removed. `alive` says
-    /// whether an alert is still in the alert store. An expired entry stays while it lists such an alert as firing,
-    /// because a node that was down has had no chance to extend it.
+    /// Garbage-collects one log entry: returns the part to keep, or `None` if the whole entry is to be removed. `alive`
+    /// says whether an alert is still in the alert store. An expired entry stays while it lists a stored alert as
+    /// firing, because a node that was down has had no chance to extend the entry.
     pub(super) fn kept(&self, now: Time, retention: Duration, alive: &dyn Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let is_awaited = |alert: AlertHash, history: &History| history.may_be_firing() && alive(alert);
         if self.expires_at <= now && !self.histories().any(|(alert, history)| is_awaited(alert, history)) {
@@ -47,9 +47,11 @@ impl LogEntry {
         Some(kept.without_past(now, alive).unwrap_or(kept))
     }
 
-    /// Drops the alert histories that are older than `retention` from a log entry that a peer sent, unless this node's
-    /// entry `mine` has them too. Histories of firing alerts stay at any age, except in an expired entry. Such an entry
-    /// comes from a node that was offline, so its alerts may have ended long ago.
+    /// Removes outdated alerts from a log entry that a peer sent, before it is merged. An alert's history is dropped if
+    /// it is older than `retention` and is not in `mine`, this node's copy of the entry.
+    ///
+    /// Firing alerts are exempt, unless the whole entry has expired. An expired entry comes from a node that was
+    /// offline, so its alerts may have ended long ago.
     pub(super) fn drop_old_from_peer(&mut self, now: Time, retention: Duration, mine: Option<&LogEntry>) {
         let is_current = self.expires_at > now;
 
@@ -63,8 +65,9 @@ impl LogEntry {
         });
     }
 
-    /// Returns the hash of the log entry that nodes compare periodically to detect differences. Of the alerts, it
-    /// covers only those still firing from the last notification, because each node drops the others at its own time.
+    /// Returns the hash of the log entry that nodes compare periodically to detect differences. An alert is included
+    /// only if it was firing in the last notification and has not ended since. Other alerts would cause false
+    /// differences, because nodes drop them at different times.
     pub(super) fn core_hash(&self) -> u64 {
         self.hash_with(self.histories().filter(|(_, history)| self.is_core(history)))
     }
@@ -81,9 +84,9 @@ impl LogEntry {
         self.expires_at.min(self.notified_at.checked_add_signed(RECENT_END).unwrap_or(Time::MAX_UTC))
     }
 
-    /// Returns the hash by which two nodes decide, in a full state exchange, whether to send this log entry. It covers
-    /// every alert history that a peer would keep, so that after a partition each side also learns of the other's
-    /// earlier notifications.
+    /// Returns the hash by which two nodes decide, in a full state exchange, whether to send this log entry. It
+    /// includes alerts that have ended, as long as a peer would keep them. So after a network partition each side also
+    /// learns of the other side's earlier notifications.
     pub(super) fn exchange_hash(&self, now: Time, retention: Duration) -> u64 {
         let (mut kept, mut past): (Vec<_>, Vec<_>) =
             self.histories().partition(|(_, history)| history.open_firing().is_some());

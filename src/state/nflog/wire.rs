@@ -22,8 +22,9 @@ use crate::base::{
     },
 };
 
-/// When a log entry is shrunk, it keeps the "resolved" notifications from this long before its last notification. Older
-/// ones are not needed: with the default `resolve_timeout`, a copy of the alert that missed them has expired.
+/// When a log entry is shrunk, an alert is dropped from it if its "resolved" was sent more than this long before the
+/// entry's last notification. With the default `resolve_timeout`, any stale firing copy of that alert has expired by
+/// then.
 const RECENT_RESOLUTION: TimeDelta = TimeDelta::minutes(5);
 
 /// When a log entry's lists of alerts are truncated to fit Alertmanager's record size limit, this many bytes are left

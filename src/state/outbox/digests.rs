@@ -15,8 +15,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// Bounds the queue of changed alerts that wait to be hashed again. If it grows this much longer than the number of
-/// alerts, it is dropped, and all alerts are hashed afresh.
+/// Bounds the queue of changed alerts whose hashes, which nodes compare, have to be recomputed. The queue may be this
+/// many items longer than the number of alerts. Beyond that it is dropped, and all alerts are hashed afresh.
 const NOTED_MAX: usize = 4096;
 
 // The states of an alert in its digest. All releases have to use the same numbers.
@@ -37,7 +37,8 @@ struct Tallies {
     /// The hash of each alert, from which the digest for comparison with peers is computed. `None` until that digest is
     /// first needed, and whenever all alerts have to be hashed afresh.
     alerts: Option<Tally>,
-    /// The fingerprints of the alerts that have changed and have yet to be hashed again.
+    /// The fingerprints of the alerts that have changed since they were last hashed. They are hashed again before the
+    /// next comparison with a peer.
     noted: Vec<u64>,
 }
 
@@ -46,8 +47,8 @@ impl Digests {
         self.0.lock()
     }
 
-    /// Adds or updates the silence or log entry `key` in the digest that is compared with peers. `content` is the hash
-    /// of its content, and it leaves the digest at `until`.
+    /// Adds a silence or log entry to the hashes that this node compares with its peers, or updates it there. `key`
+    /// identifies the item, and `content` is the hash of its content. The item is no longer compared after `until`.
     pub fn set(&self, kind: Kind, key: &[u8], content: u64, until: Time) {
         let mut tallies = self.tallies();
         let Some(tally) = tallies.of(kind) else { return };
@@ -60,7 +61,7 @@ impl Digests {
         }
     }
 
-    /// Removes the silences and log entries that have expired at `now`.
+    /// Removes expired silences and log entries from the hashes that this node compares with its peers.
     pub fn expire(&self, now: Time) {
         let tallies = &mut *self.tallies();
         for tally in [&mut tallies.silences, &mut tallies.log] {
@@ -70,7 +71,8 @@ impl Digests {
         }
     }
 
-    /// Notes that `alert` has changed or was removed, so that it is hashed again for the next digest.
+    /// Notes that `alert` has changed or was removed, so that its hash is updated before this node next compares its
+    /// alerts with a peer's.
     pub fn note(&self, alert: Fingerprint) {
         let mut tallies = self.tallies();
         let Some(known) = tallies.alerts.as_ref().map(Tally::len) else { return };
@@ -82,13 +84,15 @@ impl Digests {
         }
     }
 
-    /// Returns the digest of the silences or of the notification log. For alerts, use [`Digests::alerts_digest`].
+    /// Returns a summary of the hashes of all silences or all log entries, according to `kind`. A peer compares it with
+    /// its own to find differences. For alerts, use [`Digests::alerts_digest`].
     pub fn digest(&self, kind: Kind, now: Time) -> Digest {
         self.expire(now);
         self.tallies().of(kind).map(|tally| tally.digest()).unwrap_or_default()
     }
 
-    /// Returns how many silences, log entries and alerts the digests currently track, expired ones included.
+    /// Returns how many silences, log entries and alerts have a hash stored for comparison with peers, expired ones
+    /// included.
     pub fn keys(&self) -> usize {
         let Tallies { silences, log, alerts, noted } = &*self.tallies();
         silences.len() + log.len() + alerts.as_ref().map_or(0, Tally::len) + noted.len()
@@ -99,7 +103,8 @@ impl Digests {
         self.tallies().alerts_at(alerts, now).digest()
     }
 
-    /// Fingerprints of the alerts that a peer with the digest `theirs` may lack.
+    /// Returns the fingerprints of this node's alerts that a peer may lack. `theirs` is the summary of hashes that the
+    /// peer sent for its own alerts.
     pub fn alerts_lacking(&self, alerts: &Alerts, now: Time, theirs: &Digest) -> Vec<u64> {
         let mut tallies = self.tallies();
         let tally = tallies.alerts_at(alerts, now);

@@ -113,7 +113,8 @@ impl Outbox {
         }
     }
 
-    /// Notes that `alert` was changed, merged or removed, so that the digest of alerts is updated before its next use.
+    /// Notes that `alert` was changed, merged or removed, so that its hash is updated before this node next compares
+    /// its alerts with a peer's.
     pub fn note(&self, alert: Fingerprint) {
         if let Some(queue) = &self.0 {
             queue.digests.note(alert);

@@ -30,7 +30,8 @@ use crate::{
 pub use persister::{AlertPersister, STORED_END_AGE_MAX};
 pub use wire::{decode_alert, encode_alert};
 
-/// The maximum size in bytes of an alert's annotations up to which peers get all of them.
+/// A size limit in bytes for the annotations of one alert when it is sent to peers. If they are larger in total, the
+/// long ones are left out.
 const SHARED_BYTES_MAX: usize = 4 << 20;
 /// When an alert's annotations together exceed `SHARED_BYTES_MAX`, each annotation longer than this many bytes is left
 /// out of the copy for peers.
@@ -134,8 +135,8 @@ impl Replica {
         Ok(self.insert(alert, origin.only_on_disk, now))
     }
 
-    /// Merges a peer's resolved alert, however long ago it ended. The caller must know that a peer with the same
-    /// configuration has yet to notify that end.
+    /// Merges a resolved alert from a peer, even if it ended too long ago for a normal merge. Use it only when a peer
+    /// with the same configuration has yet to send the alert's "resolved" notification.
     ///
     /// # Errors
     /// `bytes` is not a valid record of an alert.
@@ -196,8 +197,8 @@ impl Replica {
         self.persister.outbox().digests().map_or(0, |digests| digests.keys())
     }
 
-    /// Returns the records of `kind` that a peer with the digest `theirs` may lack. They are encoded lazily, by the
-    /// iterator.
+    /// Returns the encoded silences, log entries or alerts that a peer may lack, according to `kind`. `theirs` is the
+    /// summary of hashes that the peer sent for its own state. The iterator encodes each item only when it is reached.
     #[must_use]
     pub fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {

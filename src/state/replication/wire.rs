@@ -62,7 +62,8 @@ struct AlertMessage {
     is_stored: bool,
 }
 
-/// What an alert's record says about the node that sent it. Older releases leave out some or all of the fields.
+/// The fields of a replicated alert that describe the node that sent it, such as the hash of its configuration. Older
+/// releases leave out some or all of them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Origin {
     /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the node did not send one.

@@ -270,9 +270,9 @@ impl Silences {
         }
     }
 
-    /// Continues a recurring silence that has started. Returns a new silence for the next window, followed by `silence`
-    /// turned into an ordinary one. That order matters, because a peer that got only the second could not continue the
-    /// series. `None` if `silence` is not recurring or has not started.
+    /// Creates the next occurrence of a recurring silence, once the current one has started. Returns two silences: the
+    /// next occurrence, then `silence` with its recurrence removed. The order matters, because a peer that received
+    /// only the second would never create the next occurrence. `None` if `silence` is not recurring or has not started.
     fn recur(&self, silence: &Silence, table: &SilenceTable, now: Time) -> Option<Vec<Silence>> {
         let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
         if next.is_none() {

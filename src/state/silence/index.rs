@@ -25,8 +25,9 @@ const LITERALS_MAX: usize = 64;
 /// truncated, because each distinct length costs every alert one more lookup.
 const PREFIX_BYTES_MAX: usize = 32;
 
-/// A penalty on prefix matchers when choosing the matcher by which to index a silence, because prefixes cost every
-/// alert extra lookups. It is added to the number of silences that already share the prefix.
+/// Makes the index prefer an exact matcher to a prefix matcher such as `=~"web-.*"`, which costs every alert extra
+/// lookups. A silence is indexed by the matcher that the fewest other silences share, and a prefix matcher counts as
+/// shared by this many more.
 const PREFIX_COST: usize = 8;
 
 /// A hasher that returns its input, because the index keys are hashes already.
@@ -53,8 +54,8 @@ pub(super) struct Index {
     by_value: ByHash<Vec<IndexEntry>>,
     /// The silences by the hash of a label's name and a prefix of its value.
     by_prefix: ByHash<PrefixBucket>,
-    /// For the hash of each label name, the lengths of the value prefixes by which silences are indexed. Each length
-    /// maps to the number of distinct prefixes of that length.
+    /// Says which prefixes of a label's value have to be looked up in the index, for matchers such as `=~"web-.*"`. It
+    /// maps the hash of a label name to the prefix lengths in use, and each length to its number of distinct prefixes.
     lengths: ByHash<BTreeMap<usize, usize>>,
     /// The silences that have no matcher by which they could be indexed, sorted by sequence number. They have to be
     /// tried for every alert.
@@ -170,7 +171,8 @@ impl Index {
         }
     }
 
-    /// Returns the list of silences under `prefix`, which is created if it is new.
+    /// Returns the list of silences that are indexed by the label value prefix `prefix`. An empty list is created if
+    /// there is none yet.
     fn entries_under(&mut self, prefix: Prefix) -> &mut Vec<IndexEntry> {
         let bucket = self.by_prefix.entry(prefix.key).or_insert_with(|| {
             *self.lengths.entry(prefix.name).or_default().entry(prefix.length).or_default() += 1;
@@ -193,8 +195,8 @@ impl Index {
         }
     }
 
-    /// Calls `each` for the silences that may match `labels`, skipping those with a sequence number up to `newer_than`.
-    /// A silence may be visited more than once.
+    /// Calls `each` for the silences that may match `labels`, possibly more than once. Silences are numbered in the
+    /// order in which they were added, and only numbers above `newer_than` are visited.
     pub fn candidates(&self, labels: &Labels, newer_than: Slot, mut each: impl FnMut(Slot, &MatcherSets)) {
         let mut all_newer = |entries: &[IndexEntry]| {
             let from = entries.partition_point(|(slot, _)| *slot <= newer_than);

@@ -155,8 +155,8 @@ impl Default for Query {
     }
 }
 
-/// A query of the silences may give a time up to this much earlier than the previous query, as concurrent queries do.
-/// Only a larger step back makes the node read the clock to see whether it was set back. That saves a clock read for
+/// How far back in time a query of the silences may be, compared with the previous query, and still pass as merely out
+/// of order. Beyond this the node reads the clock to see whether it was set back. The tolerance saves a clock read for
 /// each alert of each flush.
 const REORDERING_MAX: TimeDelta = TimeDelta::seconds(1);
 
@@ -174,8 +174,8 @@ pub type Watcher = Box<dyn Fn(SilenceChange, &Silence) + Send + Sync>;
 /// never do.
 pub struct Silences {
     table: Mutex<SilenceTable>,
-    /// Until this Unix time in milliseconds, it is certain that no silence has recently ended. 0 if that is unknown. It
-    /// lets [`Silences::lifted`] return early without locking the table.
+    /// A shortcut that lets [`Silences::lifted`], the search for recently ended silences, return without taking a lock.
+    /// Before this Unix time in milliseconds, the search is sure to find nothing. 0 if no such time is known.
     none_ends_until: Arc<AtomicI64>,
     watcher: OnceLock<Watcher>,
     config: SilencesConfig,
@@ -315,9 +315,9 @@ impl Silences {
         crate::base::blocking::lock(&self.table)
     }
 
-    /// Locks the table of silences, and returns it with the time to use for the query. That is normally `now`. If the
-    /// table has already been queried for a later time, it goes back in time only if the clock was really set back,
-    /// since concurrent requests can arrive out of order.
+    /// Locks the table of silences, and returns it with the time to use for a query, normally `now`. Concurrent queries
+    /// can arrive out of order, so a `now` before the previous query's time is not trusted. That previous time is used
+    /// if the gap is small, and the clock is read again otherwise.
     #[inline]
     fn table_at(&self, now: Time) -> (MutexGuard<'_, SilenceTable>, Time) {
         let table = self.table();
@@ -398,8 +398,9 @@ impl Silences {
         self.silencing(alert, labels, now).0
     }
 
-    /// Returns the ids of the active silences that match an alert. If all of them are acknowledgements (their comments
-    /// begin with `ACK!`), the second value is the earliest of their starts. Otherwise it is `None`.
+    /// Returns the ids of the active silences that match an alert, and since when the alert has been acknowledged. An
+    /// acknowledgement is a silence whose comment begins with `ACK!`. The time is the earliest start of the silences,
+    /// or `None` unless all of them are acknowledgements.
     #[must_use]
     pub fn silencing(&self, alert: Fingerprint, labels: &Labels, now: Time) -> (Vec<SilenceId>, Option<Time>) {
         let mut cost = QueryCost::default();

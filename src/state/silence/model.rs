@@ -120,8 +120,9 @@ pub struct Update {
     pub(super) at: Time,
 }
 
-/// How far a silence's `updated_at` may have moved since a user's change, for that user to still count as its last
-/// editor. It allows for automatic renewals, each of which adds one nanosecond.
+/// A silence shows who last edited it only while its `updated_at` is within this span of that edit. A larger difference
+/// means that another program has changed it since. The span is not zero, because each automatic renewal adds one
+/// nanosecond to `updated_at`.
 const RENEWALS_SPAN: TimeDelta = TimeDelta::microseconds(100);
 
 /// A silence matches an alert if all matchers of any of these sets do.
@@ -224,8 +225,8 @@ impl Silence {
         self.starts_at <= now || (self.starts_at <= self.updated_at && is_near())
     }
 
-    /// Whether the silence is past `retention`, and is kept only so that an older version cannot come back. Such a
-    /// silence is not shown.
+    /// Whether the silence ended more than `retention` ago, and is hidden from users. It is kept only so that a peer
+    /// cannot bring back an older, still active version of it.
     pub(super) fn is_tombstone(&self, retention: Duration, now: Time) -> bool {
         let due = end_of_life(self.ends_at, retention);
         due <= now && due < self.expires_at
@@ -314,8 +315,8 @@ impl Silence {
     }
 }
 
-/// An edited or expired silence is kept while its previous version would still be active, so that an offline node
-/// cannot bring that version back. This is the upper limit on that time.
+/// The longest time for which an edited or expired silence is kept just to override its previous version. An offline
+/// node may still have that version, and could otherwise bring it back.
 const CHANGE_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 /// When a silence that ends at `ends_at` may be removed.

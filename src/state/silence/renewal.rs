@@ -33,7 +33,8 @@ pub const ACK_MAX: TimeDelta = TimeDelta::hours(24);
 const ACK_STEP: TimeDelta = TimeDelta::minutes(5);
 
 impl Silence {
-    /// Returns the comment's text after `ACK!`, or `None` if the silence is not an acknowledgement.
+    /// Returns the rest of the comment if it begins with `ACK!`. That prefix makes the silence an acknowledgement,
+    /// which is extended while a matching alert fires. `None` for any other silence.
     #[must_use]
     pub fn acknowledgement(&self) -> Option<&str> {
         if !self.may_acknowledge {
@@ -48,8 +49,9 @@ impl Silence {
         Schedule::parse(&self.comment).ok().flatten()
     }
 
-    /// Returns the silence's comment without a leading schedule. This is for a recurring silence that has started,
-    /// whose comment has lost the prefix `EVERY!` but still begins with the schedule.
+    /// Returns the part of the silence's comment that a person wrote, without a leading schedule. When a recurring
+    /// silence starts, its comment loses the prefix `EVERY!` but keeps the schedule. For `tuesday 02:00-04:00
+    /// Europe/Berlin backup`, this returns `backup`.
     #[must_use]
     pub fn free_text(&self) -> &str {
         let comment = self.comment.trim();
@@ -154,12 +156,14 @@ fn extension(silence: &Silence, retention: Duration, now: Time) -> Option<Silenc
     (ends_at > silence.ends_at).then(|| silence.derived(retention, |extended| extended.ends_at = ends_at))
 }
 
-/// The two silences that replace a recurring silence when it starts.
+/// The result of continuing a recurring silence: the occurrence that has just started, and a new silence for the next
+/// occurrence.
 pub(super) struct Recurrence {
     /// The silence that has started, with `EVERY!` removed from its comment.
     pub current: Silence,
-    /// The silence for the schedule's next window. `None` if the current silence is past its retention. The series is
-    /// not continued then, because somebody may have ended it with a change that has since been garbage-collected.
+    /// The silence for the next occurrence of a recurring silence. `None` if the current occurrence is past its
+    /// retention. The recurrence stops then, because a user may have cancelled it with a change that has since been
+    /// garbage-collected.
     pub next: Option<Silence>,
 }
 
@@ -184,9 +188,8 @@ pub(super) fn recurrence(silence: &Silence, retention: Duration, now: Time) -> O
     Some(Recurrence { current, next: (silence.expires_at > now).then_some(next) })
 }
 
-/// Handles an edit of a recurring silence that arrives after this node has already continued the series. `old` is this
-/// node's version, and `changed` the edited one. Returns expired copies of the successors of `old`, because they still
-/// follow the old schedule.
+/// Cancels the later occurrences of a recurring silence when an edit of it arrives late. This node has already created
+/// them from its own version `old`, so they lack the edit in `changed`. Returns expired copies of them.
 pub(super) fn void_successors<'a>(
     old: &Silence,
     changed: &Silence,

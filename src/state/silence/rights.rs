@@ -11,8 +11,8 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct User {
     pub name: Option<String>,
-    /// Whether the user's name replaces the `createdBy` that the request gives. It is `false` for a login to the API,
-    /// because karma and Grafana use one login for many people.
+    /// Whether the user's name replaces the `createdBy` that the request gives for a silence. It is `false` for users
+    /// who authenticate to the API, because tools such as karma and Grafana use one account for many people.
     pub is_author: bool,
     pub rights: Rights,
 }

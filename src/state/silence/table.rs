@@ -47,8 +47,8 @@ pub(super) struct SilenceTable {
     active: BTreeSet<(Time, Slot)>,
     /// The silences that ended within the last hour, as of the last update of states (`advanced_to`).
     ended: Ended,
-    /// Until this Unix time in milliseconds, it is certain that no silence has recently ended, so
-    /// [`SilenceTable::lifted`] need not be called. 0 if that is unknown.
+    /// A shortcut for [`SilenceTable::lifted`], the search for recently ended silences. Before this Unix time in
+    /// milliseconds, the search is sure to find nothing and can be skipped. 0 if no such time is known.
     none_ends_until: Arc<AtomicI64>,
     /// The time for which the silences were last sorted into pending, active and ended. `None` before the first use.
     advanced_to: Option<Time>,
@@ -315,16 +315,16 @@ impl SilenceTable {
         self.cached.insert(alert, CachedMatches { up_to: self.last_slot, slots: fitting.into(), is_used: true });
     }
 
-    /// Returns a shared value that can be read without the table's lock: the Unix time in milliseconds until which no
-    /// silence can have recently ended, or 0 if that is unknown. Before that time, [`SilenceTable::lifted`] need not be
-    /// called.
+    /// Returns a shared timestamp with which callers can skip [`SilenceTable::lifted`], the search for recently ended
+    /// silences, without taking a lock. Before this Unix time in milliseconds, the search is sure to find nothing. It
+    /// is 0 if no such time is known.
     pub fn none_ends_until(&self) -> Arc<AtomicI64> {
         Arc::clone(&self.none_ends_until)
     }
 
-    /// Returns the silence that matches `labels` and ended most recently, as a reason to notify that alert again. It
-    /// must have lasted at least `least`, and have ended within the last hour and after `notified`, the time of the
-    /// alert's last notification. See [`super::Silences::lifted`].
+    /// Finds a silence whose end is a reason to notify the alert with `labels` again. The silence must match, have
+    /// lasted at least `least`, and have ended within the last hour. It must also have ended after `notified`, when the
+    /// alert was last notified. Of several, the one that ended last is returned.
     pub fn lifted(&mut self, labels: &Labels, notified: Time, least: TimeDelta, now: Time) -> Option<&Arc<Silence>> {
         self.advance(now);
 
