@@ -54,8 +54,8 @@ fn log_received(batch: &[Posted<'_>], now: Time) {
     }
 }
 
-/// Returns whether `now` is in another minute than the previous call, to limit a log message to one a minute. `last`
-/// stores that minute, counted from 1970.
+/// Limits a log message to one a minute: returns whether `now` is in a different minute than at the previous call.
+/// `last` stores the previous call's minute, counted from 1970.
 pub fn is_new_minute(last: &AtomicI64, now: Time) -> bool {
     let minute = now.timestamp() / 60;
     last.swap(minute, Ordering::Relaxed) != minute
@@ -151,8 +151,8 @@ impl Intake {
         self.keep_budget(now);
     }
 
-    /// Enforces the memory limit for alerts, against which the aggregation groups' memory counts too. Alerts that the
-    /// store evicts to stay within it are also removed from the groups, the disk and the caches.
+    /// Evicts alerts if the alerts and their aggregation groups together exceed the memory limit for alerts. The
+    /// evicted alerts are also removed from the groups, the disk and the caches.
     pub fn keep_budget(&self, now: Time) {
         loop {
             let evicted = self.alerts.take_evicted(self.dispatcher.groups_bytes(), now);

@@ -31,8 +31,8 @@ pub struct GroupSnapshot {
     pub next_flush: Time,
     /// Whether the group has been flushed at least once.
     pub has_flushed: bool,
-    /// The time intervals that mute the route at the time of the snapshot: whether they are its active or its mute
-    /// intervals, and their names. `None` if the route is not muted.
+    /// Why the route is muted at the time of the snapshot: the kind of time interval (active or mute), and the names of
+    /// the intervals. `None` if no time interval mutes it.
     pub muted_by: Option<(Suppression, Vec<Arc<str>>)>,
     group: Arc<Group>,
 }
@@ -55,8 +55,8 @@ pub struct IntegrationStatus {
     /// The peer that is handling the notification, and whether it is asking for permission to send or is sending;
     /// `None` if no peer is doing either.
     pub holder: Option<(Arc<str>, claims::ClaimPhase)>,
-    /// When one particular alert was last notified as firing: the alert that the caller passed to
-    /// `Inspector::statuses`. `None` if it never was, or if no alert was passed.
+    /// When the alert that was passed to `Inspector::statuses` was last notified to this integration as firing. `None`
+    /// if it never was, or if no alert was passed.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
 }

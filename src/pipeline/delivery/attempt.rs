@@ -36,15 +36,15 @@ pub(crate) struct Attempt {
     pub deferred_until: Option<Instant>,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
-    /// The timeout of the request as this node's earlier attempts have left it. The wait stage may still adjust it, for
-    /// example if a peer has announced a longer one.
+    /// The timeout for the request to the receiver, which earlier timeouts on this node may have lengthened. The wait
+    /// stage may still adjust it, for example if a peer has announced a longer one.
     pub limit: Duration,
     pub send_deadline: SendDeadline,
     /// The extra wait that lets Alertmanagers with earlier positions in the cluster send first. It is kept across
     /// attempts, so that it does not shrink while any of them is still a member.
     pub delay: Duration,
-    /// Whether the attempt stopped waiting for the peers, for gossip to settle or in the queue, because its deadline
-    /// for sending had come.
+    /// Whether the attempt went ahead because its deadline for sending had come. It then cut short a wait: for the
+    /// peers, for gossip to settle, or in the queue.
     pub is_forced: bool,
     /// The tracing context of the flush that started the notification. The attempt's spans join that trace.
     pub trace: Option<trace::Context>,
@@ -66,8 +66,8 @@ pub(crate) struct Request {
     pub reason: Option<Reason>,
     /// The silence whose end caused this notification to be repeated; `None` if the notification has another cause.
     pub silence_ended: Option<SilenceId>,
-    /// A limited number of the alerts that caused the message, for the decision log. It is empty unless the group is
-    /// too large to be logged in full: see [`Content::causes`].
+    /// Some of the alerts that caused the message, for the log that explains to users why a notification was sent. It
+    /// is empty unless the group is too large for that log to list all alerts: see [`Content::causes`].
     pub causes: Vec<AlertHash>,
     /// The hashes of all firing and resolved alerts in the message, sorted.
     pub alerts: Vec<AlertHash>,
@@ -89,8 +89,8 @@ pub(crate) struct Request {
 pub(crate) struct EpisodeChange {
     /// Whether the metrics count this request as a new notification, and not as a retry.
     pub begins: bool,
-    /// Set if the earlier retries have run out of time, so that the metrics now have to count them as one failed
-    /// notification. The value is the `reason` label for that.
+    /// Set if the retries before this request ran past their deadline. The metrics then have to count those retries as
+    /// one failed notification, with this value as the `reason` label.
     pub previous_failed: Option<FailureReason>,
 }
 
@@ -124,7 +124,8 @@ pub(crate) enum Outcome {
 pub(crate) struct NotDue {
     /// The log entry that the alerts were compared with.
     pub entry: Option<Arc<LogEntry>>,
-    /// The resolved alerts that would be sent now if all peers were reachable; `None` if there are none.
+    /// The expired alerts whose "resolved" notification is delayed, because Prometheus may still be posting them to an
+    /// unreachable peer. `None` if there are no such alerts.
     pub held_ends: Option<HeldEnds>,
 }
 
@@ -132,8 +133,8 @@ pub(crate) struct NotDue {
 /// unreachable `peers`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldEnds {
-    /// When the delay runs out for the first of the expired alerts. It is then notified as resolved, even if the peers
-    /// are still unreachable.
+    /// The earliest time at which one of the expired alerts is notified as resolved anyway, even if the peers are still
+    /// unreachable.
     pub until: Time,
     pub peers: Vec<Arc<str>>,
 }
@@ -175,7 +176,8 @@ pub(crate) enum CutOff {
 pub(crate) struct FollowUp {
     /// The number of attempts that failed before this one. A reload resets the count, even during an attempt.
     pub earlier_failures: u32,
-    /// The number of requests, this one included, that the metrics count as the current notification.
+    /// The number of requests made for this notification so far, this one included. The metrics count them together as
+    /// one notification.
     pub requests: u32,
     /// When the next attempt is made, and whether a peer may make it; `None` unless the attempt failed.
     pub failing: Option<Failing>,

@@ -23,9 +23,9 @@ impl Episodes {
         EpisodeChange { begins, previous_failed }
     }
 
-    /// Records an attempt's `outcome` in the series of requests that the metrics count as one notification. Returns
-    /// what the logs and metrics need to know of the attempt. `earlier_failures` is the number of failed attempts
-    /// before it.
+    /// Records the `outcome` of an attempt to send, for the metrics, which count a request and its retries as one
+    /// notification. Returns the details with which the attempt is logged and counted. `earlier_failures` is the number
+    /// of attempts that failed before it.
     pub fn end_attempt(&mut self, outcome: &Outcome, earlier_failures: u32) -> FollowUp {
         let mut episode_failed = None;
         if let Outcome::Failed(failure) = outcome {

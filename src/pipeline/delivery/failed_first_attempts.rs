@@ -23,8 +23,8 @@ use crate::{
     state::nflog::LogEntry,
 };
 
-/// The longest wait for a chat service's rate limit that does not count as a failed delivery. A longer wait has to
-/// count, because no request is made, and so none fails, while the service blocks this client.
+/// How long a notification may wait for a chat service's rate limit before it counts as a failed delivery. Without this
+/// limit, a service that blocks this client would go unnoticed: no request is made, so none fails.
 const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A firing alert whose first delivery attempt has failed.

@@ -118,8 +118,8 @@ impl PendingTracker {
         Some(attempt)
     }
 
-    /// Returns when the retries of the group's last flush end, which is when the last Alertmanager of a cluster would
-    /// stop retrying.
+    /// Returns the deadline for retrying what the group's last flush wanted to send. It is the time at which an
+    /// Alertmanager in the cluster's last position would stop retrying.
     fn end_of_retries(&self, state: &GroupState, now: Time) -> Instant {
         let position = self.peer.position();
         let spent = (now - state.flush().tick).to_std().unwrap_or_default();
@@ -136,9 +136,9 @@ impl PendingTracker {
         }
     }
 
-    /// Removes the group's record of undelivered alerts for one integration, because nothing is left to send, and
-    /// reports the firing alerts that were never delivered. The record stays while peers may still deliver one of them.
-    /// Returns whether there was a record.
+    /// Removes the group's record of undelivered alerts for one integration, because nothing is left to send. Reports
+    /// the firing alerts in it that were never delivered. If peers may still deliver one of those alerts, the record is
+    /// kept for now. Returns whether there was a record.
     fn clear_pending(
         &self,
         group: &Group,
@@ -164,8 +164,8 @@ impl PendingTracker {
         true
     }
 
-    /// Returns the time by which all peers, one after the other, will have tried a message that the receiver has just
-    /// rejected, and will have their answers.
+    /// Returns when the peers will have finished trying a message that the receiver has just rejected. They try one
+    /// after the other, and each gets one peer timeout.
     fn end_of_turns(&self) -> Instant {
         let position = self.peer.position();
         let turns = if position.others == 0 { 0 } else { position.others + 1 };

@@ -48,9 +48,9 @@ struct Loan {
 }
 
 impl Permit {
-    /// Returns the handle that tracks whether the request is still connecting. Connecting gets more time if peers can
-    /// try to send meanwhile. A rate-limited chat is excluded: its request may also carry other groups' messages, which
-    /// the peers would not take over.
+    /// Creates the handle that tracks whether the request is still connecting to the receiver. A slow connection gets
+    /// more time if peers can try to send meanwhile. They cannot for a rate-limited chat integration, because one
+    /// request may carry the messages of several groups.
     pub fn connecting(&self, target: &Target) -> Connecting {
         Connecting::new(self.has_peers() && !target.integration.notifier.is_paced())
     }
@@ -96,9 +96,9 @@ impl Permit {
         }
     }
 
-    /// Lets the peers try to send while this node's request is still connecting, starting one peer timeout after the
-    /// request `began`. The returned value keeps the request from writing its message. `None` if the request is no
-    /// longer connecting, or there is no cluster.
+    /// Lets the peers try to send the notification, because this node's request is slow to connect. They may start one
+    /// peer timeout after `began`, the request's start. Returns a guard that keeps the request from writing its
+    /// message; `None` if it is no longer connecting, or there is no cluster.
     fn lend(&self, target: &Target, content: &Content, connecting: &Connecting, began: Instant) -> Option<Loan> {
         if self.peer.is_alone() {
             return None;

@@ -51,12 +51,12 @@ use crate::{
     state::nflog::{LogKey, Nflog},
 };
 
-/// The number of failed attempts after which a group without firing alerts no longer retries on its own schedule. The
-/// integration's groups of this kind then retry one at a time: see [`AttemptLimiter::share_probe`].
+/// After this many failed attempts, the retries of a group without firing alerts are slowed down. All such groups of
+/// one integration then retry one at a time: see [`AttemptLimiter::share_probe`].
 const FAILURES_UNTIL_SHARED: u32 = 3;
 
-/// The maximum number of peers that count when the retry backoff is scaled to the size of the cluster. A larger cluster
-/// retries as often as one of three nodes.
+/// Retries get more frequent with each peer in the cluster, up to this many peers. A larger cluster therefore retries
+/// only as often as a cluster of three nodes.
 const PEERS_COUNTED_MAX: u32 = 2;
 
 /// The queue of all notifications that this node still has to send. It schedules their attempts and retries, within the
@@ -203,8 +203,9 @@ impl Deliveries {
         }
     }
 
-    /// Handles the [`Timer::Resume`] that was set for `at`, which ends a wait of the notification for `key`. Returns
-    /// its next attempt. `None` if the timer is stale, the notification is finished, or too many attempts are running.
+    /// Ends a wait of the notification for `key` when its [`Timer::Resume`] fires, and returns its next attempt to
+    /// send. `at` is the instant for which the timer was set. Returns `None` if the timer is stale, the notification is
+    /// finished, or too many attempts are running.
     pub fn resume(&self, key: &LogKey, at: Instant) -> Option<Attempt> {
         let is_current = |job: &&Job| job.delivery.stage() == Stage::Asleep(at);
         let group = self.jobs.lock().by_key.get(key).filter(is_current)?.group.clone();
@@ -226,8 +227,8 @@ impl Deliveries {
         Some(job.begin_attempt(target, self.clock.monotonic()))
     }
 
-    /// Handles the timer for the latest time at which the notification for `key` should be sent. If it is still queued
-    /// behind the limits on concurrent attempts, returns an attempt that skips the queue.
+    /// Lets the notification for `key` skip the queue, because its deadline for sending has come. Returns an attempt to
+    /// send it, if the limits on concurrent attempts were still keeping it queued.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.send_deadline().at() <= now;
@@ -369,8 +370,8 @@ impl Deliveries {
         }
     }
 
-    /// Points each queued notification whose group a reload has removed to the new group with the same group key and
-    /// receiver.
+    /// Reattaches queued notifications after a reload has replaced their groups. Each moves to the new group with the
+    /// same group key and receiver.
     pub fn move_to_successors(&self, groups: &Groups) {
         let mut stale: Vec<(LogKey, Arc<Group>)> =
             self.jobs.lock().by_key.iter().map(|(key, job)| (key.clone(), job.group.clone())).collect();
@@ -397,8 +398,8 @@ impl Deliveries {
         Some(job.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
-    /// Returns the status of the notifications that are in trouble on this node: those that are failing, those that are
-    /// queued for the same integrations, and those that recently failed permanently.
+    /// Returns the status of each notification that has trouble on this node. That covers notifications that are
+    /// failing or recently failed permanently, and those queued for an integration that has a failing one.
     pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {
         fn integration(key: &LogKey) -> (&str, &str, u32) {
             (&key.receiver, &key.integration, key.index)
@@ -546,7 +547,8 @@ impl Deliveries {
         })
     }
 
-    /// Returns the failure to announce for an attempt that the shutdown cancelled. It lets the peers take over at once.
+    /// Builds the failure report that the peers get when this node's shutdown cancels an attempt to send. It lets them
+    /// take over the notification at once.
     fn abandoned(&self, key: &LogKey) -> Failing {
         let log_count = self.notifications_logged(key);
         Failing {

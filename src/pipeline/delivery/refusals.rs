@@ -14,7 +14,8 @@ use crate::{
 
 /// The maximum number of notifications whose permanent failure is remembered.
 const KEYS_MAX: usize = 4_096;
-/// How long a failure is remembered beyond `group_interval`, to allow for the time that the next attempt takes.
+/// A notification's permanent failure is remembered for `group_interval` plus this margin. The margin gives the next
+/// flush's attempt time to finish.
 const MARGIN: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
@@ -27,8 +28,8 @@ struct Refusal {
     until: Instant,
     count: u32,
     error: String,
-    /// The time of the group's last successful notification, as the notification log had it at this failure. Once the
-    /// log has another time, some node or Alertmanager has succeeded since.
+    /// When the group was last notified successfully, copied from the notification log at the time of this failure. If
+    /// the log later shows another time, some node or Alertmanager has succeeded since.
     notified_at: Option<Time>,
 }
 

@@ -27,17 +27,17 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
-/// The total size of a group's alerts, in bytes, from which memory has to be reserved before the group's message is
-/// sent.
+/// A group counts as large if its alerts take at least this many bytes. Memory has to be reserved before a large
+/// group's message is sent.
 const LARGE_BYTES: usize = 1 << 20;
 
-/// The number of semaphore permits that together stand for the memory limit for alerts, whatever that limit currently
-/// is. A large message takes permits in proportion to its size.
+/// The number of permits in the semaphore that limits the memory of large messages in flight. All permits together
+/// stand for the current memory limit for alerts, and a message takes a share that matches its size.
 const MEMORY_PARTS: u32 = 1024;
 
-/// How many logins the whole cluster tries for one flush if a mail server refuses the login. Each node tries once, and
-/// the first node makes the remaining tries. A cluster with more nodes than this still tries once on each, because
-/// nodes do not tell each other the error.
+/// How many logins the whole cluster tries for one flush if a mail server keeps refusing them. Each node tries once,
+/// and if that is fewer than this number, the first node makes up the difference. In a larger cluster each node still
+/// tries once, because nodes do not tell each other the error.
 const LOGINS_PER_FLUSH: u32 = 3;
 
 /// The memory that is reserved for one large message. Dropping it returns freed memory to the operating system, before
@@ -107,9 +107,9 @@ impl SendStage {
         memory.map(|parts| MemoryPermit { _parts: parts })
     }
 
-    /// Whether a mail must now go to the recipients that the server accepts, without waiting for those that it defers.
-    /// That is so once the wait for them has run out, or if this may be the last chance to report the firing of an
-    /// alert that has since resolved.
+    /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
+    /// to the accepted recipients. This happens when the wait for the deferred ones has run out, or at the last chance
+    /// to report that a now resolved alert had fired.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;

@@ -49,8 +49,9 @@ pub(crate) struct Delivery {
 pub(crate) enum Stage {
     /// The notification is queued until the limits on concurrent attempts let it start.
     Queued,
-    /// An attempt is finding out whether this node may send now. `is_woken` is set if something has changed meanwhile,
-    /// such as a peer's state. A decision to wait may then be stale, and is checked again at once.
+    /// An attempt is finding out whether this node may send now. `is_woken` is set if something changes meanwhile, such
+    /// as a peer's state. If the attempt then decides to wait, it checks again at once, since that decision may be
+    /// stale.
     Asking { is_woken: bool },
     /// A request is in flight. `lacks_new_firing` says that a flush has found a new firing alert since it began.
     Sending { began: Instant, lacks_new_firing: bool },
@@ -81,8 +82,9 @@ pub(crate) enum Event<'a> {
     Resumed,
     AttemptBegins,
     RequestBegins,
-    /// An attempt has ended. It hands back two values for the next attempt: the deadline at which this node stops
-    /// waiting for peers, and `delay`, the extra wait for Alertmanagers in the cluster.
+    /// An attempt to send has ended. The event carries two values that the next attempt reuses: the deadline at which
+    /// this node stops waiting for peers, and `delay`, the extra wait that lets Alertmanagers in the cluster send
+    /// first.
     AttemptEnded {
         send_deadline: SendDeadline,
         delay: Duration,
@@ -170,9 +172,8 @@ impl Delivery {
         self.is_unanswered
     }
 
-    /// Whether the notification is shown as failing, because an attempt has failed. A reload does not change that,
-    /// although it resets the count of failures. Once a mute has paused the retries, it is `false` until the next
-    /// failure.
+    /// Whether the notification is shown as failing, which it is after a failed attempt. It stays so across a reload.
+    /// If a silence or an inhibition pauses the retries, it is not shown as failing until it fails again.
     pub fn has_failed(&self) -> bool {
         self.failures.last_text().is_some() && !self.was_muted
     }
@@ -285,8 +286,8 @@ impl Delivery {
         self.retry_by.map(|at| at.max(self.earliest_retry.unwrap_or(at)))
     }
 
-    /// Brings the next retry, and the deadline for waiting on peers, forward to `at` if they are later. Does nothing if
-    /// this node has not failed, since it then has no backoff.
+    /// Cuts the retry backoff short, so that the next retry is at `at` at the latest. The deadline at which this node
+    /// stops waiting for peers moves forward too. Does nothing if this node has not failed.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);

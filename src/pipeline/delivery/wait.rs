@@ -55,8 +55,8 @@ pub(crate) struct WaitStage {
 /// The wait stage's decision about a notification: send it now, wait, or drop it because nothing is left to send.
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 pub(crate) enum Verdict {
-    /// This node sends the notification, and the peers keep from sending it until `Deliveries::finish`. The content
-    /// includes any newer state that came with the peers' answers.
+    /// This node sends the notification. The peers do not send it until `Deliveries::finish` tells them that the
+    /// attempt has ended. The content includes any newer state that came with the peers' answers.
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),
@@ -320,9 +320,9 @@ impl WaitStage {
         Verdict::Go(content, permit)
     }
 
-    /// Returns the timeout of the attempt's request. It doubles each time that an attempt reaches it, in case the
-    /// receiver is merely slow. A receiver that is known to be faster gets no more time than Alertmanager would give
-    /// it.
+    /// Returns the timeout for the attempt's request to the receiver. It doubles after each attempt that times out, in
+    /// case the receiver is merely slow. If recent latencies show that the receiver is fast, the timeout is capped at
+    /// the time that Alertmanager would allow.
     fn limit(&self, attempt: &Attempt) -> Duration {
         let Target { integration, route, key, .. } = &attempt.target;
         let doubled = attempt.limit.max(self.peer_attempts(key).limit.unwrap_or_default());
@@ -386,9 +386,11 @@ fn without_content(attempt: &mut Attempt, now: Instant) -> Verdict {
     wait_for_first_flush(attempt, now).map_or(Verdict::NotDue(NotDue::default()), Verdict::Wait)
 }
 
-/// Returns a wait until the group's next flush, if the last request got no answer and the group has since begun a new
-/// `group_wait`. Waiting keeps the notification's retry state. Without that state, this node would forget the failure,
-/// and again send first on a network path that may hang.
+/// Returns a wait until the group's next flush, for a notification whose last request got no answer. `None` unless the
+/// group has since restarted with a new `group_wait`.
+///
+/// Waiting, unlike ending the notification, keeps the record of its failure. Without that record, this node would again
+/// send first, on a network path that may hang.
 fn wait_for_first_flush(attempt: &mut Attempt, now: Instant) -> Option<Wait> {
     let state = attempt.target.group.lock();
     if state.removed || state.schedule.flushed_at().is_some() || !attempt.follows_unanswered {

@@ -18,7 +18,8 @@ pub(super) struct Index {
     unindexed: Vec<usize>,
 }
 
-/// Maps each value of one label to the indices of the rules that are indexed under it, ascending.
+/// An index of inhibition rules for one label name. It maps a label value to the positions, ascending, of the rules
+/// that may match an alert with that value.
 type ByValue = HashMap<Box<str>, Vec<usize>>;
 
 impl Index {
@@ -78,7 +79,8 @@ fn requirement(matcher: &Matcher) -> Option<Literals<'_>> {
     matcher.literals()
 }
 
-/// Counts, for each label name and value, the rules that could be indexed under it.
+/// Counts how many inhibition rules accept each pair of label name and value. Only matchers that accept a fixed set of
+/// values count. The result is used to index each rule by its most selective matcher.
 fn count_rules<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize> {
     let mut rule_counts = HashMap::new();
     for matcher in rules.iter().flat_map(|matchers| matchers.iter()) {
@@ -89,8 +91,9 @@ fn count_rules<'a>(rules: &[&'a [Matcher]]) -> HashMap<(&'a str, &'a str), usize
     rule_counts
 }
 
-/// Returns the cost of indexing an inhibition rule by `matcher`: the largest number of rules that share one of its
-/// values, according to `rule_counts`. A lookup of that value might have to try them all.
+/// Rates how badly `matcher` would serve as the index key of an inhibition rule; lower is better. The cost is the
+/// number of rules that accept the matcher's most common value, according to `rule_counts`. A lookup of that value
+/// might have to try them all.
 fn cost(matcher: &Matcher, rule_counts: &HashMap<(&str, &str), usize>) -> usize {
     requirement(matcher)
         .into_iter()

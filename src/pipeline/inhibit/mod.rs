@@ -43,8 +43,9 @@ pub struct Inhibitor {
     equals: Vec<Vec<String>>,
     hasher: RandomState,
     sources: RwLock<Sources>,
-    /// The alerts from before this node's restart that may be targets of a rule. A source alert that is known only from
-    /// disk may have ended meanwhile, so it can inhibit only these.
+    /// The alerts that existed before this node's restart and may be targets of an inhibition rule. A source alert that
+    /// was loaded from disk and not posted since may have ended meanwhile. Such a source may therefore inhibit only the
+    /// alerts in this map.
     restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
@@ -60,8 +61,8 @@ struct Rule {
 struct Lookup<'a> {
     labels: &'a Labels,
     now: Time,
-    /// The keys of the [`Slot`]s (buckets of source alerts) to tidy after this search, by separating their resolved
-    /// sources from the firing ones again.
+    /// The keys of the buckets of source alerts ([`Slot`]s) to clean up after this search. The cleanup sets resolved
+    /// alerts aside, so that later searches skip them.
     untidy: Vec<u64>,
 }
 
@@ -185,8 +186,9 @@ impl Inhibitor {
         found
     }
 
-    /// Returns the bucket of source alerts that have the same values as the alert in `lookup` for the label names in
-    /// `equals[equal]`, together with the bucket's key. `None` if there is no such source.
+    /// Finds the source alerts that agree with the alert in `lookup` on one list of `equal` labels. The parameter
+    /// `equal` is that list's index in `self.equals`. Returns the key of their bucket and the bucket; `None` if there
+    /// is no such source.
     fn slot<'s>(&self, sources: &'s Sources, equal: usize, lookup: &mut Lookup<'_>) -> Option<(u64, &'s Slot)> {
         let hash = self.equal_hash(equal, lookup.labels);
         let slot = sources.slots.get(&hash)?;
@@ -281,10 +283,10 @@ impl Inhibitor {
     }
 }
 
-/// Whether `side`, the source or target matchers of a rule, applies to an alert with `labels`.
+/// Whether `side`, the source or target matchers of an inhibition rule, applies to an alert with `labels`.
 ///
-/// Carillon's own `NotificationUndelivered` alert matches only if `side` names it explicitly. Otherwise a broad rule
-/// could let it and the alert whose failed delivery it reports inhibit each other.
+/// Carillon's own `NotificationUndelivered` alert, which reports a failed delivery, matches only if `side` names it
+/// explicitly. Otherwise, under a broad rule, the report and the undelivered alert could inhibit each other.
 fn applies_to(side: &Matchers, labels: &Labels) -> bool {
     side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
 }

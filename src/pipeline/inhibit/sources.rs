@@ -17,9 +17,8 @@ use crate::{
 /// The maximum number of resolved source alerts that a lookup may have to skip. Beyond it, they are moved to
 /// [`Slot::inactive`], which lookups do not search.
 pub(super) const SKIPPED_MAX: usize = 32;
-/// The interval at which source alerts that were set aside as resolved are checked again. One can count as firing again
-/// without having changed: if the clock is set back, or if its sender gets extra time to post it because this node was
-/// down.
+/// How often source alerts that were set aside as resolved are checked again. An unchanged alert can count as firing
+/// again: the clock may be set back, or its expiry may be postponed because this node was down.
 const RECHECK_AFTER: TimeDelta = TimeDelta::seconds(1);
 
 #[derive(Debug, Default)]
@@ -62,8 +61,9 @@ impl Slot {
         self.sources.range((index, false, Fingerprint(0))..).next().map(|((rule, ..), _)| *rule)
     }
 
-    /// Returns the sources of `rule` that also match its target side, or those that do not, as `is_target` says. They
-    /// are sorted by fingerprint.
+    /// Returns this bucket's source alerts for the inhibition rule with index `rule`, sorted by fingerprint. If
+    /// `is_target` is set, returns only alerts that also match the rule's target side, and otherwise only alerts that
+    /// do not.
     pub fn of(&self, rule: usize, is_target: bool) -> impl Iterator<Item = &Arc<Entry>> {
         let range = (rule, is_target, Fingerprint(0))..=(rule, is_target, Fingerprint(u64::MAX));
         self.sources.range(range).map(|(_, entry)| entry)

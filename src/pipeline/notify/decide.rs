@@ -50,8 +50,8 @@ pub struct DecisionInput {
     /// The earliest time at which the retries of one of the group's undelivered firing alerts run out. It is set only
     /// while a peer is retrying, and limits the wait for that peer.
     pub retry_deadline: Option<Instant>,
-    /// Until when this node keeps looking for peers, because it started without silences and notification log. `None`
-    /// if it is not looking.
+    /// The time until which this node keeps looking for peers; `None` if it is not looking. A node looks for peers if
+    /// it started with no silences and no notification log, since a peer may have them.
     pub search_until: Option<Instant>,
     /// Whether this attempt has asked the peers for permission to send, and all have answered or timed out.
     pub asked: bool,
@@ -83,8 +83,8 @@ pub enum WaitReason {
     BackOff,
     /// The notification waits because a peer with an earlier position gets the first chance to send it.
     Position,
-    /// The notification is left to a peer that is retrying it after a failure. Prometheus posted the alerts to that
-    /// peer, and not to this node.
+    /// The notification waits because a peer is retrying it after a failure. That peer goes first because Prometheus
+    /// posted the alerts to it, and not to this node.
     PeerRetries,
     /// The alerts that the flush wanted to send were muted after the flush, so the notification waits for the mute to
     /// end.
@@ -95,8 +95,8 @@ pub enum WaitReason {
 }
 
 impl DueNotification {
-    /// Returns when this node's backoff ends; `None` if no backoff applies. A notification that is only written to the
-    /// notification log ignores the backoff, because its group cannot be removed until the log is written.
+    /// Returns when this node's retry backoff ends; `None` if no backoff applies. None applies if nothing is sent and
+    /// only the notification log is written, because the group cannot be removed until that write is done.
     fn back_off_until(&self) -> Option<Instant> {
         if self.log_only { None } else { self.retry_at }
     }
@@ -110,9 +110,11 @@ pub fn predates(notification: &Notification, started_at: Time) -> bool {
         && notification.alerts.iter().all(|alert| alert.starts_at < started_at)
 }
 
-/// Returns the instant from which each node counts the wait for its position in the cluster. Also returns
-/// `send_deadline`, the time at which this node stops waiting for peers, postponed if those waits begin later than the
-/// flush.
+/// Returns the instant at which the waits for cluster position begin: the first node may send then, and the others
+/// later.
+///
+/// Also returns `send_deadline`, the time at which this node stops waiting for peers. It is postponed if the waits
+/// begin after the flush, or if a peer has failed to send alerts that this node knows only from gossip.
 #[must_use]
 pub fn turns_begin(
     due: &DueNotification,
@@ -199,8 +201,8 @@ pub fn decide(decision_input: &DecisionInput, mut send_deadline: SendDeadline) -
     (decision, send_deadline)
 }
 
-/// Returns how long to pause after this node has asked the peers `rounds` times for permission to send, and did not get
-/// it. Returns `None` while `rounds` is below `ROUNDS_MAX`, and the node then decides again at once.
+/// Returns how long to pause after the peers have denied this node permission to send. `rounds` is the number of times
+/// it has asked. Below `ROUNDS_MAX` there is no pause, and the result is `None`.
 #[must_use]
 pub fn after_lost_claim(rounds: u32, now: Instant) -> Option<Wait> {
     (rounds >= ROUNDS_MAX).then_some(Wait { until: now + ROUNDS_PAUSE, reason: WaitReason::Claimed })

@@ -39,9 +39,9 @@ pub struct DedupSettings {
 pub struct Flush {
     /// The time for which the flush was scheduled.
     pub tick: Time,
-    /// The start of the group's current flush schedule, such as its last reload or a new `group_wait`. A message logged
-    /// for a flush before this time does not cover the current flush. `None` for a new group, which a peer may have
-    /// begun earlier.
+    /// When the group's flush schedule last restarted, such as at a reload or with a new `group_wait`. Messages of
+    /// earlier flushes do not count as this flush's message. `None` for a new group, since a peer may have created the
+    /// same group earlier.
     pub since: Option<Time>,
     /// Whether another route has the same group key and receiver. The groups of both routes then share one entry of the
     /// notification log, but each keeps its own flush schedule.
@@ -49,8 +49,8 @@ pub struct Flush {
 }
 
 impl Flush {
-    /// Whether a message that was logged for a flush at the time `tick` can count as one of this group's flushes. It
-    /// cannot if it predates the group's current schedule, or if another route shares the log entry.
+    /// Whether a logged message belongs to this group's current flush schedule. `tick` is the time of the flush that
+    /// sent it. It does not belong if it is older than the schedule, or if another route shares the log entry.
     #[must_use]
     pub fn owns(&self, tick: Time) -> bool {
         !self.shares_entry && Some(tick) >= self.since
@@ -73,11 +73,11 @@ pub enum DedupStatus {
     /// The alert is listed as resolved, but the receiver was never told that it fired. It causes a message only if the
     /// group's last message listed some firing alert.
     UnknownEnd,
-    /// The alert is listed as resolved, but causes no message while other alerts fire. For example, the last message
-    /// already had an earlier resolution of it.
+    /// The alert is listed as resolved, but is no reason to send while other alerts fire. For example, the last message
+    /// already showed it as resolved, and it has fired and resolved again since.
     QuietEnd,
-    /// The alert has expired, but perhaps only because this node was down, so its sender gets a grace period to post it
-    /// again. The alert is left out, and a message that would close the group's incident waits for that period.
+    /// The alert has expired, but perhaps only because this node was down. Prometheus gets a grace period to post it
+    /// again. Until that ends, messages omit the alert, and the group's "all resolved" message is delayed.
     InGrace,
     LeftOut,
 }
@@ -115,8 +115,8 @@ impl<'a> Dedup<'a> {
         self.entry?.history(alert)
     }
 
-    /// Whether a logged request that was answered at `answered_at` counts as the group's most recent message. If the
-    /// last requests of two nodes overlapped in time, both count.
+    /// Whether a request in the notification log is the group's most recent message. `answered_at` is when the receiver
+    /// answered that request. If two nodes sent at overlapping times, both requests count as most recent.
     fn is_in_last(&self, answered_at: Time) -> bool {
         self.entry.is_some_and(|entry| {
             answered_at == entry.notified_at
@@ -144,8 +144,9 @@ impl<'a> Dedup<'a> {
         self.entry.is_some_and(LogEntry::may_be_closed)
     }
 
-    /// Returns how the next message lists the alert, and whether the alert is a reason to send. Also returns
-    /// `snapshot`, changed to resolved if the notification log has a resolution that this node has missed.
+    /// Returns how the next message lists the alert, and whether the alert is a reason to send. The second value is a
+    /// copy of `snapshot`. The copy is marked as resolved if the notification log shows a resolution that this node has
+    /// missed.
     #[must_use]
     #[inline]
     pub fn dedup_status(&self, snapshot: &AlertSnapshot) -> (DedupStatus, AlertSnapshot) {
@@ -254,8 +255,10 @@ impl<'a> Dedup<'a> {
             && dedup_statuses().any(|(_, snapshot)| is_open(&snapshot))
     }
 
-    /// Returns one flag for each [`DedupStatus`], set if some alert has that status. If a message was already sent for
-    /// this flush, `made_at` is its flush time, and alerts that changed later wait for the next flush.
+    /// Returns which [`DedupStatus`] values occur among the group's alerts, as one flag for each value.
+    ///
+    /// `made_at` is set if some node has already sent this flush's message, and is the time of that node's flush.
+    /// Alerts that changed after it wait for the next flush.
     fn dedup_statuses(
         &self,
         snapshots: &[AlertSnapshot],
@@ -307,9 +310,11 @@ impl<'a> Dedup<'a> {
         found
     }
 
-    /// Returns when the request for this group's last message began; `None` if no alert of the group was notified as
-    /// firing. A node with another configuration may write to the same log entry, so another node's message is ignored
-    /// if it listed only firing alerts that this group lacks.
+    /// Returns when some node began to send this group's last message; `None` if no alert of the group was notified as
+    /// firing.
+    ///
+    /// A node with another configuration may write to the same log entry. Another node's message is therefore ignored
+    /// if it listed only firing alerts that are not in this group.
     fn last_requested_at_of_group(&self, snapshots: &[AlertSnapshot]) -> Option<Time> {
         let members: HashSet<AlertHash> = snapshots.iter().map(|snapshot| snapshot.hash).collect();
         let own = snapshots
@@ -381,8 +386,9 @@ impl<'a> Dedup<'a> {
     }
 }
 
-/// Returns when `repeat_interval` elapses for `entry`. The interval counts from the flush time of the last
-/// notification, so that a slow receiver does not shift it. If the request began late, it counts from the request.
+/// Returns when the last notification in the log `entry` has to be repeated. `repeat_interval` counts from that
+/// notification's flush, so that a slow receiver does not shift it. If sending began late, it counts from the start of
+/// the request instead.
 #[must_use]
 pub fn repeat_at(entry: &LogEntry, group_interval: Duration, repeat_interval: Duration) -> Time {
     // This keeps the gap between a message and its repeat above `repeat_interval` minus half a `group_interval`.

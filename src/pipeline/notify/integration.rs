@@ -59,8 +59,8 @@ impl Counters {
         }
     }
 
-    /// Updates the metrics for a notification that was accepted, but not in its configured form. Increments one counter
-    /// for each kind of deviation in `degradations`.
+    /// Counts a notification that the receiver accepted only in a degraded form, and not as configured. Increments one
+    /// metric counter for each kind of change in `degradations`.
     pub fn count_degradations(&self, degradations: &Degradations) {
         for (kind, counter) in &self.degraded {
             if degradations.has(*kind) {

@@ -23,8 +23,8 @@ use crate::base::{
 const RUNNING_PER_INTEGRATION: usize = 64;
 /// The maximum number of concurrent attempts of all integrations, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
-/// How many attempts may run beyond the total limit on concurrent attempts. This reserve is for queued notifications
-/// whose deadline for sending has passed.
+/// The number of extra attempts to send that may run when the total limit on concurrent attempts is reached. Only
+/// notifications that have been queued past their deadline may use them.
 const RESERVE: usize = 64;
 
 /// Identifies one integration of one receiver.
@@ -41,14 +41,14 @@ struct IntegrationState<J> {
     /// queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
-    /// The notifications whose last attempt failed. The flag is set once a notification was retried early because
-    /// another one to this integration succeeded. If it fails even then, its message is at fault and not the receiver.
+    /// The notifications whose last attempt failed. When another notification to this integration succeeds, they are
+    /// retried early, and their flag is set. If one fails again then, its message is at fault and not the receiver.
     failing: HashMap<J, bool>,
-    /// The failed notifications that are not urgent. They are retried one at a time, to test whether the receiver is
-    /// back: see [`AttemptLimiter::share_probe`].
+    /// The notifications that keep failing and whose groups have no firing alert. They are retried one at a time, to
+    /// test whether the receiver is back: see [`AttemptLimiter::share_probe`].
     probing: HashSet<J>,
-    /// The latest retry time given to one of the non-urgent notifications in `probing`. The next of them is scheduled
-    /// at least [`PROBE_GAP`] later.
+    /// The retry time that was last assigned to a failed notification of a group without firing alerts. Such retries
+    /// are spaced out: the next one comes at least [`PROBE_GAP`] later.
     last_probe: Option<Instant>,
 }
 
@@ -108,8 +108,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.running
     }
 
-    /// Returns whether the total limit on concurrent attempts allows another first attempt, and whether it allows
-    /// another retry. Retries start only below half of the limit, to leave room for first attempts.
+    /// Returns two flags: whether a first attempt to send may start, and whether a retry may. Only the total limit on
+    /// concurrent attempts is checked. Retries start only below half of it, to leave room for first attempts.
     fn room(&self) -> [bool; 2] {
         [self.running < self.running_max, self.running < self.running_max / 2]
     }
@@ -136,9 +136,9 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         false
     }
 
-    /// Starts the queued notification `job` ahead of the queue, exceeding the total limit by up to `RESERVE` attempts.
-    /// Returns `false` if `job` is not queued or that reserve is used up. An integration with no running attempt may
-    /// start one even then.
+    /// Lets the queued notification `job` start at once, ahead of the queue. It may exceed the total limit on
+    /// concurrent attempts by up to `RESERVE`, or by more if its integration has no running attempt. Returns `false` if
+    /// `job` is not queued or may not start.
     pub fn force(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
         let state = self.states.entry(integration_key.clone()).or_default();
         let has_room = self.running < self.running_max + RESERVE || state.running == 0;
@@ -199,9 +199,11 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Returns the retry time of `job`, a failed notification that is not urgent: `at` or later, and at least
-    /// [`PROBE_GAP`] after the integration's previous retry of this kind. A receiver that is down for days thus gets
-    /// few requests, however many notifications wait. After the first success, all are retried at once.
+    /// Picks the retry time of `job`, a failed notification whose group has no firing alert. The time is `at` or later,
+    /// so that an integration's retries of this kind are at least [`PROBE_GAP`] apart.
+    ///
+    /// A receiver that is down for days thus gets few requests, however many notifications wait. After the first
+    /// success, all are retried at once.
     pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) -> Instant {
         let state = self.states.entry(integration_key.clone()).or_default();
         let turn = match state.last_probe {
@@ -214,8 +216,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         turn
     }
 
-    /// Removes the notification `job` from the non-urgent ones, whose retries [`Self::share_probe`] spaces out. Returns
-    /// whether it was one of them.
+    /// Stops spacing out the retries of the notification `job`, for example because its group fires again. Returns
+    /// whether [`Self::share_probe`] had been spacing them out.
     pub fn stop_sharing(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
         self.states.get_mut(integration_key).is_some_and(|state| state.probing.remove(job))
     }

@@ -17,16 +17,17 @@ pub enum Precedence {
     /// Some of the alerts began before this node started. The cluster's Alertmanagers therefore got them first, and are
     /// further along in their wait to send.
     GotAlertsFirst,
-    /// The Alertmanagers have been notifying the group. The value is the time from this node's flush to their next one.
+    /// The Alertmanagers in the cluster have already sent notifications for this group. The value is how long after
+    /// this node's flush they flush the group next.
     NextFlushIn(Duration),
 }
 
 impl Precedence {
-    /// Returns how long after this node's flush at `own_flush` the cluster's Alertmanagers flush a group that they have
-    /// been notifying. `their_flush` is the flush time of their last notification.
+    /// Computes when the cluster's Alertmanagers next flush a group for which they have been sending notifications. The
+    /// result counts from `own_flush`, this node's flush. `their_flush` is the flush of their last notification.
     ///
-    /// Example: the Alertmanagers flush a group at 0, 300 and 600 s. This node starts at 400, lacks some alerts, and
-    /// flushes at 430. Its wait counts from 600, as theirs do.
+    /// Example: the Alertmanagers flush at 0, 300 and 600 s. This node starts at 400, lacks some alerts, and flushes at
+    /// 430 s. The result is 170 s, so this node's wait for its position begins at 600, as theirs do.
     #[must_use]
     pub fn of_open_group(their_flush: Time, own_flush: Time, group_interval: Duration) -> Self {
         let after = their_flush.clamp(own_flush - FLUSH_LATENESS, own_flush);
@@ -43,9 +44,8 @@ impl Precedence {
         if is_late { Precedence::GotAlertsFirst } else { Precedence::None }
     }
 
-    /// Returns the instant from which each node counts the wait for its position, in a cluster with Alertmanagers.
-    /// `since` is when the flush found something to send, and `usual` is the result for a cluster without
-    /// Alertmanagers.
+    /// Returns when this node's wait for its cluster position begins, allowing for Alertmanagers that may send first.
+    /// `since` is when the flush found something to send. `usual` is when the wait would begin without Alertmanagers.
     pub(super) fn turns_begin(self, since: Instant, usual: Instant, position: &Position) -> Instant {
         match self {
             Precedence::None => usual,
@@ -55,9 +55,9 @@ impl Precedence {
     }
 }
 
-/// Returns how long this node waits for the Alertmanagers that come before it in the cluster. `so_far` is the previous
-/// result, and `by_present_members` is the wait that the current members require. The wait does not shrink while any of
-/// those Alertmanagers is left.
+/// Returns how long this node waits so that Alertmanagers with earlier cluster positions can send first. This is the
+/// longer of `so_far`, the previous result, and `by_present_members`, the wait for the current members. It is zero once
+/// no such Alertmanager is left.
 ///
 /// Example: two Alertmanagers wait 0 and 15 s, and this node 30 s. The first leaves after 5 s. The second still sends
 /// at 15 s, so this node stays at 30 s.

@@ -46,8 +46,8 @@ pub enum Mute {
     },
     /// A time interval mutes the alert's route. The value says whether it is an active or a mute interval.
     Interval(Suppression),
-    /// The silences with these ids match the alert. The time is set only if all of them are acknowledgements, which
-    /// mute an alert only while it fires. It is the start of the earliest one.
+    /// Silences mute the alert, and the first value has their ids. If all of them are acknowledgements (silences that
+    /// mute an alert only while it fires), the second value is the start of the earliest one.
     Silenced(Vec<SilenceId>, Option<Time>),
 }
 
@@ -120,7 +120,8 @@ impl Intervals {
 pub struct MuteStages<'a> {
     pub inhibitor: &'a Inhibitor,
     pub silences: &'a Silences,
-    /// Whether the route's active or its mute time intervals mute it, from [`Intervals::muting`]; `None` if neither do.
+    /// Which kind of time interval mutes the route: its active intervals or its mute intervals. `None` if neither does.
+    /// The value comes from [`Intervals::muting`].
     pub interval: Option<Suppression>,
     pub now: Time,
 }
@@ -156,7 +157,7 @@ impl Suppressed {
         self.causes_hash = self.causes_hash.rotate_left(5) ^ by.cause_hash();
     }
 
-    /// Whether `stage` has muted an alert.
+    /// Whether the given muting stage, such as inhibition or silence, has muted at least one alert in this flush.
     #[must_use]
     pub fn has(&self, stage: Suppression) -> bool {
         self.counts[stage as usize] > 0
@@ -168,7 +169,8 @@ impl Suppressed {
         self.causes_hash
     }
 
-    /// Adds the muted alerts to `alertmanager_notifications_suppressed_total`. A series appears on its first use.
+    /// Adds this flush's muted alerts to the metric `alertmanager_notifications_suppressed_total`. The series for a
+    /// `reason` label is created only when an alert is first muted for that reason.
     pub fn count(&self, metrics: &Metrics) {
         for (stage, count) in Suppression::ALL.into_iter().zip(self.counts) {
             if count > 0 {

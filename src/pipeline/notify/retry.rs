@@ -23,8 +23,8 @@ use crate::base::durations::{
 const GROWTH: f64 = 0.5;
 /// The jitter of the backoff, as a fraction in either direction.
 const SPREAD: f64 = 0.5;
-/// When a receiver recovers, the backoff of its waiting notifications is reduced to that after this many failures. A
-/// full reset would retry the backlog too fast for a rate limit, and only waste requests.
+/// When a receiver recovers, each waiting notification has its backoff reduced, as if it had failed only this many
+/// times. A full reset would retry the backlog too fast for a rate limit, and only waste requests.
 const STEPS_AFTER_OUTAGE: u32 = 6;
 
 /// The minimum number of measured request latencies from which an integration's timeout is estimated.
@@ -106,8 +106,8 @@ pub struct Failures {
     count: u32,
     /// The number of failed attempts on all nodes together, from which the length of the backoff is computed.
     steps: u32,
-    /// How many of the peers' failed attempts have already been added to the backoff's `steps`, so that none is added
-    /// twice.
+    /// How many failed attempts of peers this node has already counted towards its backoff. It keeps the same failure
+    /// from being counted twice.
     peer_failures: u32,
     /// The timeout of the next attempt.
     pub attempt_limit: Duration,
@@ -154,8 +154,8 @@ impl Failures {
         self.peer_failures = 0;
     }
 
-    /// Shortens later backoffs because the receiver has recovered. The failures of an outage say nothing about the next
-    /// failure, which is often a rate limit.
+    /// Shortens this notification's future backoffs, because the receiver has recovered from an outage. The outage's
+    /// failures should not lengthen the wait after the next failure, which is often only a rate limit.
     pub fn shorten_back_off(&mut self) {
         self.steps = self.steps.min(STEPS_AFTER_OUTAGE);
         // Ignore the peers' failures from now on. Each peer retries its whole backlog at once too, which would bring
@@ -176,21 +176,22 @@ impl Failures {
     }
 
     /// Doubles the timeout of the next attempt, up to a maximum, so that a slow receiver does not time out on every
-    /// attempt. It is called only when an attempt has reached that timeout, not after any timeout: one that the
-    /// integration itself reports, such as while connecting, does not count.
+    /// attempt. Call it only if an attempt used up its whole timeout. A timeout that the integration itself reports,
+    /// such as while connecting, does not count.
     pub fn double_limit(&mut self) {
         self.attempt_limit = (self.attempt_limit * 2).min(ATTEMPT_LIMIT_MAX);
     }
 }
 
-/// The attempts that the metrics count as one notification: from a first attempt until a success or a deadline. After
-/// the deadline the notification counts as failed, and the next attempt starts a new episode.
+/// A first attempt to send and its retries, which the metrics together count as one notification. The series ends with
+/// a success or at a deadline. At the deadline it counts as one failed notification, and the next attempt starts a new
+/// series.
 #[derive(Clone, Debug)]
 pub struct Episode {
     deadline: Instant,
     pub attempts: u32,
     pub last_reason: Option<FailureReason>,
-    /// Whether the episode has already been counted as a failed notification.
+    /// Whether the metrics have already counted this series of attempts as one failed notification.
     pub is_counted: bool,
 }
 

@@ -23,11 +23,13 @@ use crate::base::durations::{ATTEMPT_LIMIT_MAX, SEND_DEADLINE_SLACK, SEND_DEADLI
 pub struct SendDeadline {
     /// When an Alertmanager would send, plus any postponements. The deadline is a few seconds later.
     moment: Instant,
-    /// The limit on how far the deadline's `moment` can be postponed because peers report that they are sending.
+    /// The latest time to which peers can postpone this node's sending by reporting that they are still sending
+    /// themselves.
     bound: Instant,
     /// Whether the deadline was already postponed because this process was paused. Only one pause may postpone it.
     was_paused: bool,
-    /// Whether the process is being paused again and again. If so, it waits less for its peers before it sends.
+    /// Whether this process keeps being paused, for example for lack of CPU time. If so, the node waits less for its
+    /// peers before it sends.
     is_starved: bool,
 }
 
@@ -46,8 +48,8 @@ impl SendDeadline {
         self.moment
     }
 
-    /// Returns the time at which this node stops waiting for gossip to settle, and asks its peers for permission to
-    /// send. `None` means at once, because the process is being paused again and again.
+    /// Returns when this node stops waiting for gossip to settle, and asks its peers for permission to send. `None`
+    /// means at once, which is the case if this process keeps being paused, for example for lack of CPU time.
     #[must_use]
     pub fn asks_at(&self) -> Option<Instant> {
         (!self.is_starved).then_some(self.moment + SEND_DEADLINE_SLACK / 3)
@@ -72,15 +74,15 @@ impl SendDeadline {
         self.bound += delay;
     }
 
-    /// Brings a postponed deadline forward as if an Alertmanager would send at `now`, because the retry backoff of all
-    /// nodes has ended early.
+    /// Undoes postponements of the deadline, so that it is at most a few seconds after `now`. It is called when the
+    /// retry backoff that the nodes share has ended early.
     pub fn end_back_off(&mut self, now: Instant) {
         self.moment = self.moment.min(now);
     }
 
-    /// Postpones the deadline because this process resumed at `at` after a pause, and needs time to learn what its
-    /// peers did meanwhile. Only one pause counts. With `is_starved`, the process is being paused again and again, and
-    /// gets less time.
+    /// Postpones the deadline after this process was paused, to give it time to learn what its peers did meanwhile.
+    /// `at` is when it resumed. Only one pause can postpone the deadline. `is_starved` says that such pauses keep
+    /// happening, and shortens the extra time.
     pub fn woke(&mut self, at: Instant, is_starved: bool) {
         self.is_starved |= is_starved;
         if at > self.moment && !self.was_paused {

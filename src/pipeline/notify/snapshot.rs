@@ -39,16 +39,17 @@ pub struct AlertSnapshot {
     pub accepted_at: Time,
     /// When the alert was last posted.
     pub updated_at: Time,
-    /// The latest `startsAt` that a sender gave since the alert last began to fire. If that lay in the future, it
-    /// cannot show which of two firings came first, so the time at which the alert was accepted is used instead.
+    /// The latest `startsAt` that a client has posted since the alert last began to fire. It is used to tell which of
+    /// two firings of the alert came first. A `startsAt` in the future is useless for that, and is replaced with the
+    /// time at which the alert was accepted.
     pub newest_start: Time,
     pub ends_at: Time,
     /// When a flush on this node last found that the alert had ended; `None` if none has.
     pub seen_over: Option<Time>,
 }
 
-/// What a receiver was last told about an alert. An alert can fire and resolve many times, so this is relative to its
-/// current firing on this node.
+/// What a receiver was last told about an alert. An alert can fire and resolve many times, and the variants refer to
+/// the most recent time that this node saw it fire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotifiedAs {
     /// The receiver has had no notification about the alert's current firing.
@@ -60,8 +61,8 @@ pub enum NotifiedAs {
     MaybeFiring,
     /// The last message listed the alert as resolved, but the alert has fired again since.
     EarlierEnd,
-    /// The receiver was told that the alert's current firing has resolved, or was told of a later firing than this node
-    /// knows.
+    /// The receiver needs no more news of this firing of the alert. It was told that the alert has resolved, or that
+    /// the alert fired again later, which this node has not seen yet.
     Over,
 }
 
@@ -102,7 +103,8 @@ impl AlertSnapshot {
         }
     }
 
-    /// Returns the alert's resolution as the notification log records it. Its time is never before the firing's start.
+    /// Returns the record of the alert's resolution for the notification log. The recorded end is never before the
+    /// alert began to fire.
     #[must_use]
     pub fn end(&self) -> End {
         let explicit = self.phase == Phase::Ended;
@@ -180,8 +182,8 @@ impl AlertSnapshot {
         self.end().ends_at <= end.ends_at || !self.began_after(end.ends_at)
     }
 
-    /// Whether this resolved alert is out of date: `fired`, another node's logged notification, is about a later firing
-    /// of the same alert.
+    /// Whether this snapshot of a resolved alert is out of date, because the alert has fired again since. The evidence
+    /// is `fired`, another node's "firing" notification in the notification log.
     fn is_older_than(&self, fired: &Fired) -> bool {
         if fired.node_hash == NodeHash::UNKNOWN {
             return self.phase == Phase::Ended && firings::precedes_alertmanagers(self.updated_at, fired.requested_at);

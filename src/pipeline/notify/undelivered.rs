@@ -41,8 +41,8 @@ pub enum FailureKind {
 #[derive(Debug)]
 struct Firing {
     alert: AlertHash,
-    /// The notification log's time of the alert's last "firing" notification, as read when the alert was added here, in
-    /// nanoseconds since 1970. Once the log has a later time, some node has delivered the alert.
+    /// When the alert had last been notified as firing, in nanoseconds since 1970. It is copied from the notification
+    /// log when this record is created. Once the log shows a later time, some node has delivered the alert.
     logged: i64,
     retry_state: Arc<RetryState>,
 }
@@ -54,7 +54,7 @@ enum RetryState {
     /// The retries are paused, because the alert was silenced or inhibited when it was last evaluated. If they resume,
     /// they end at this instant.
     Suspended(Instant),
-    /// This node no longer retries the alert. The peers have had time to try it by this instant, and from then on it
+    /// This node has stopped retrying the alert. The peers have until this instant to deliver it. After that, the alert
     /// counts as never delivered.
     LostFrom(Instant),
 }
@@ -77,8 +77,9 @@ impl Firing {
 }
 
 impl UndeliveredFirings {
-    /// Adds `alerts`, which a flush wants to send as firing, to be retried until `until`. Drops the alerts that the
-    /// notification log's `entry` shows as delivered. Returns whether any of `alerts` is new to the list.
+    /// Adds firing `alerts` that a flush wants to send to the list of undelivered alerts. They are retried up to the
+    /// instant `until`. Also drops the alerts that the notification log's `entry` shows as delivered. Returns whether
+    /// any added alert is new to the list.
     pub fn add(&mut self, alerts: impl Iterator<Item = AlertHash>, entry: Option<&LogEntry>, until: Instant) -> bool {
         self.firings.retain(|firing| firing.is_undelivered(entry));
         let before = self.firings.len();
@@ -160,9 +161,9 @@ impl UndeliveredFirings {
         self.last_answer != FailureKind::None
     }
 
-    /// Records the failure of a request that began at `began` with the alerts `sent`, which must be sorted. Stops
-    /// retrying the alerts whose time for retries had run out by then, and after a permanent rejection also those in
-    /// `sent`. Returns whether it stopped retrying any.
+    /// Records a failed request, and gives up the alerts whose retry deadline had passed at `began`, the request's
+    /// start. If the receiver rejected the request permanently, also gives up the alerts in it, which `sent` lists in
+    /// sorted order. Returns whether any alert was given up.
     pub fn failed(&mut self, sent: &[AlertHash], began: Instant, answer: FailureKind) -> bool {
         self.last_answer = answer;
         let (refused, lost_from) = match answer {
@@ -183,15 +184,16 @@ impl UndeliveredFirings {
         has_ended
     }
 
-    /// Keeps only the alerts that this node no longer retries and that the notification log's `entry` does not show as
-    /// delivered. Returns whether any are left.
+    /// Shrinks the list to the alerts that this node has given up and that are still undelivered. The notification
+    /// log's `entry` shows which were delivered. Returns whether any alerts are left.
     pub fn keep_refused(&mut self, entry: Option<&LogEntry>) -> bool {
         self.firings.retain(|firing| firing.retried_until().is_none() && firing.is_undelivered(entry));
         !self.firings.is_empty()
     }
 
-    /// Removes the alerts that this node no longer retries and that the peers have had time to try. Returns those of
-    /// them that no node has delivered according to the notification log's `entry`, sorted.
+    /// Returns the firing alerts whose delivery has failed for good, sorted: this node has given them up, and the
+    /// peers' time to try is over. They are removed from the list. An alert that the notification log's `entry` shows
+    /// as delivered is removed too, but not returned.
     pub fn take_given_up(&mut self, entry: Option<&LogEntry>, now: Instant) -> Vec<AlertHash> {
         let failed =
             self.firings.extract_if(.., |firing| matches!(*firing.retry_state, RetryState::LostFrom(at) if at <= now));

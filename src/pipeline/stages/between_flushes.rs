@@ -59,9 +59,11 @@ impl BetweenFlushes<'_> {
         content
     }
 
-    /// Marks as muted the alerts that a retry must leave to the next flush: those that were muted at the last flush,
-    /// and those that are still in a new `group_wait` of the group. An alert that the receiver already knows as firing
-    /// is exempt. It pages nobody, and a message without it might close its incident.
+    /// Marks alerts in `found` as muted if a retry must not send them before the next flush. These are alerts that were
+    /// muted at the last flush, or that still wait for a restarted `group_wait`.
+    ///
+    /// An alert that the receiver already knows as firing is not marked. It pages nobody, and a message without it
+    /// might close its incident.
     fn keep_back(&self, found: &mut Evaluation) {
         let dedup = Dedup::new(self.entry.as_deref(), None, found.now);
         let has_started_over = self.state.schedule.flushed_at().is_none();

@@ -44,8 +44,8 @@ pub(crate) struct Content {
     /// Whether this node knows all alerts that cause the message only from gossip: Prometheus posted them to other
     /// nodes.
     pub posted_elsewhere: bool,
-    /// Whether the message lists a firing alert that could be omitted to shorten it: one that the receiver already
-    /// knows, and that nobody has posted since this node loaded it from disk.
+    /// Whether the message lists a firing alert that can be dropped to shorten it. An alert can be dropped if the
+    /// receiver already knows it, and it has not been posted again since this node loaded it from disk.
     pub has_only_on_disk: bool,
     /// Whether the message lists an alert as firing although it has resolved, because the receiver has not yet been
     /// told that it fired.
@@ -57,8 +57,9 @@ pub(crate) struct Content {
     /// Until when resolved alerts are left out of the message; `None` if they do not have to wait. They wait because a
     /// request that some node abandoned may still reach the receiver, and show them as firing again.
     pub ends_wait_until: Option<Instant>,
-    /// An expired alert is not notified as resolved while Prometheus may still be posting it to an unreachable peer.
-    /// This is when the first such delay runs out; `None` if no alert that the receiver knows is delayed.
+    /// The earliest time at which a delayed resolution has to be sent; `None` if no alert that the receiver knows is
+    /// delayed. The resolution of an expired alert is delayed while Prometheus may still be posting the alert to an
+    /// unreachable peer.
     pub held_until: Option<Time>,
     /// The resolutions in the message, including those that are only logged because `send_resolved` is off.
     pub ends: Vec<End>,

@@ -23,9 +23,9 @@ pub(crate) struct Evaluation {
     pub suppressed: Suppressed,
     /// Names of the time intervals that mute the route.
     pub muted_by: Vec<Arc<str>>,
-    /// The earliest end of a grace period that delays one of the group's alerts. After this node was down, senders get
-    /// a grace period to post their alerts again. An alert is delayed by its own grace period, or by that of the alert
-    /// that inhibits it.
+    /// When the first grace period that affects the group ends; `None` if none does. After this node was down,
+    /// Prometheus gets a grace period to post expired alerts again. That delays notifications about those alerts, and
+    /// about the alerts that they inhibit.
     pub grace_until: Option<Time>,
 }
 

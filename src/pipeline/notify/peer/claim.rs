@@ -37,8 +37,8 @@ pub enum ClaimPhase {
     Failing,
 }
 
-/// A node's announcement of its attempt for one notification log key. Durations are in milliseconds, and relative to
-/// the moment at which the claim was sent.
+/// A message in which a node tells its peers that it wants to send a notification, is sending it, or has failed. It
+/// concerns one integration of one group. Durations are in milliseconds, relative to when the message was sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub key: KeyId,
@@ -46,20 +46,21 @@ pub struct Claim {
     /// announcement that the node sends, also across restarts.
     pub seq: u64,
     pub phase: ClaimPhase,
-    /// The number of notifications that the notification log's entry had counted when the attempt began. Once the log
-    /// has a higher count, the notification was sent, and this claim no longer blocks other nodes.
+    /// How many notifications the notification log had recorded for this group and integration when the node's attempt
+    /// began. A higher count in the log means that the notification was sent, so other nodes stop waiting for this
+    /// attempt.
     pub log_count: u64,
     /// The milliseconds since the node's attempt to send began. It is 0 after a failure, unless the request was
     /// cancelled and may still arrive.
     pub age: u64,
-    /// How many milliseconds the node's attempt may take. After a failure, 0 has a special meaning: any peer may take
-    /// the notification over, even one that knows the alerts only from gossip.
+    /// How many milliseconds the node's attempt to send may take. In the report of a failure, 0 means instead that any
+    /// peer may take over the notification, even a peer that knows the alerts only from gossip.
     pub limit: u64,
     /// The milliseconds until other nodes may try to send the notification, after this node's attempt has failed.
     pub retry_in: u64,
-    /// How often the node has failed and left the next attempt to the other nodes.
+    /// How often the node has failed to send this notification and then let the other nodes try next.
     pub hand_overs: u32,
-    /// Whether the node has failed and keeps the next attempt for itself.
+    /// Whether the node has failed to send the notification and will retry it itself, before any other node may try.
     pub incumbent: bool,
 }
 
@@ -69,17 +70,17 @@ pub struct Roster {
     pub me: Name,
     /// The reachable nodes, this one included.
     pub live: Vec<Name>,
-    /// The reachable nodes whose gossip has settled, and always this node. Only these have a position in the order of
-    /// sending, so a node that is still starting delays no other.
+    /// The nodes that have a position in the order of sending: this node, and the reachable peers whose gossip has
+    /// settled. A peer that is still starting is left out, so that it delays nobody.
     pub ready: Vec<Name>,
-    /// How long this node waits before it sends, for each node that has an earlier position.
+    /// The wait per cluster position. A node with two nodes before it waits twice this long before it sends.
     pub step: Duration,
     /// `--cluster.peer-timeout`: how long a node retries after error responses before it lets its peers try.
     pub peer_timeout: Duration,
 }
 
-/// Another node's announcement of its attempt to send, passed on second-hand: that node's name, its announcement, and
-/// the milliseconds since the relaying node received it.
+/// A node's report of its attempt to send a notification, forwarded by another node. The fields are the name of the
+/// node that made the attempt, the report, and the milliseconds since the forwarding node received it.
 pub type RelayedClaim = (String, Claim, u64);
 
 /// The answer to a peer that has asked for permission to send a notification.

@@ -32,11 +32,11 @@ pub use super::claim::{Claim, ClaimPhase, KeyId, Name, RelayedClaim, Reply, Rost
 /// The number of consecutive failures after which a node lets a peer try, in case only its own path to the receiver is
 /// broken.
 const REFUSALS_MAX: u32 = 3;
-/// How long this node remembers that one of its notifications waits for the peers, after that wait has ended. If no new
-/// attempt has come by then, the notification is assumed to be gone.
+/// How long the log key of a notification that waited for the peers is kept after the wait has ended. The key is kept
+/// to wake the notification. If no new attempt comes in this time, the notification is assumed to be gone.
 const WAITING_KEPT: Duration = Duration::from_secs(120);
-/// The maximum number of notification log keys for which the nodes' attempts to send are tracked. Beyond it, peers'
-/// announcements for further keys are ignored.
+/// The maximum number of notifications (notification log keys) for which this node tracks who is sending. Beyond it,
+/// peers' reports about further notifications are ignored.
 pub(super) const KEYS_MAX: usize = 200_000;
 
 /// Tracks which node is sending which notification, so that only one does. For each key of the notification log it
@@ -53,16 +53,16 @@ pub struct Claims {
 }
 
 impl Claims {
-    /// Creates a state in which no node is sending. This node's announcements are numbered upwards from `first_seq`,
-    /// which must be above every number that it has used before, also before a restart.
+    /// Creates an empty record of which node is sending what. `first_seq` is where the sequence numbers of this node's
+    /// messages to its peers start. It must be above every number used before, also before a restart.
     #[must_use]
     pub fn new(first_seq: u64) -> Self {
         Claims { keys: HashMap::new(), seq: first_seq, sending: 0, ignored: 0 }
     }
 
-    /// Returns how long the notification for `key` has to wait: for peers that are about to send or are sending it, and
-    /// for this node's position, counted from `base`. If it has to wait, remembers `key` so that the wait can be ended
-    /// early.
+    /// Returns how long the notification for `key` has to wait for peers that are sending it or about to, and for this
+    /// node's cluster position. The wait for the position starts at `base`. If there is a wait, `key` is remembered so
+    /// that the notification can be woken early.
     pub fn peer_waits(
         &mut self,
         key: &LogKey,
@@ -108,8 +108,8 @@ impl Claims {
         self.next_claim(key, &own, now)
     }
 
-    /// Records that this node's attempt to send for `key` has reached `step`. Returns whether the step is allowed, and
-    /// the announcement to broadcast to the peers, if one is needed.
+    /// Records progress of this node's attempt to send the notification for `key`, such as its start or its end.
+    /// Returns whether `step` is allowed, and the message that tells the peers about it, if one is needed.
     pub fn step(&mut self, key: KeyId, step: Step, roster: &Roster, now: Instant) -> (bool, Option<Claim>) {
         let claim = match step {
             Step::Begin { log_count } => return (self.begin(key, log_count, roster, now), None),
@@ -129,8 +129,8 @@ impl Claims {
         (true, claim)
     }
 
-    /// Returns what the peers have announced about their attempts to send the notification for `key`. The result's
-    /// fields about Alertmanagers keep their defaults, because Alertmanagers announce nothing.
+    /// Returns what the peers have reported about their attempts to send the notification for `key`. Alertmanagers in
+    /// the cluster report nothing, so `follows_alertmanagers` and `delay` in the result keep their defaults.
     #[must_use]
     pub fn peer_attempts(&self, key: KeyId, log_count: u64, roster: &Roster, now: Instant) -> PeerAttempts {
         PeerAttempts {
@@ -174,8 +174,8 @@ impl Claims {
         self.sending += 1;
     }
 
-    /// Returns until when some peer counts as sending the notification for `key`, unless it renews its announcement;
-    /// `None` if no peer is sending.
+    /// Returns until when this node assumes that a peer is sending the notification for `key`; `None` if no peer is
+    /// sending. The peer can extend that time by reporting that it is still sending.
     #[must_use]
     pub(super) fn in_flight_until(&self, key: KeyId, log_count: u64, now: Instant) -> Option<Instant> {
         let sending = self.keys.get(&key)?.peer_claims.iter().filter(|remote| remote.phase == ClaimPhase::Sending);
@@ -208,8 +208,8 @@ impl Claims {
         }
     }
 
-    /// Forgets this node's attempt for `key`, because the notification was sent or is no longer needed. Returns a
-    /// withdrawal to broadcast, if `announce` is set and the attempt was blocking the peers.
+    /// Forgets this node's attempt to send the notification for `key`, because it was sent or is no longer needed. If
+    /// peers were waiting for the attempt and `announce` is set, returns a message that tells them to stop waiting.
     pub(super) fn release(&mut self, key: KeyId, announce: bool, now: Instant) -> Option<Claim> {
         if let Some(state) = self.keys.get_mut(&key) {
             state.waiting = None;
@@ -227,9 +227,9 @@ impl Claims {
         Some(self.next_claim(key, &released, now))
     }
 
-    /// Withdraws this node's attempt for `key` for now, so that a peer may send. Earlier failures are remembered, and
-    /// so is a local notification that waits for the peers. Returns the withdrawal to broadcast, if the attempt was
-    /// blocking the peers.
+    /// Withdraws this node's attempt to send the notification for `key` for now, so that a peer may send. The attempt's
+    /// earlier failures are kept, and the notification can still be woken. If peers were waiting for the attempt,
+    /// returns a message that tells them to stop waiting.
     pub(super) fn step_back(&mut self, key: KeyId, now: Instant) -> Option<Claim> {
         let mut own = self.take_own(key)?;
         let was_announced = own_is_announced(own.phase);
@@ -359,11 +359,11 @@ impl Claims {
         Reply { yes, own, others }
     }
 
-    /// Records `claim`, with which `asker` asks for permission to send, and returns its rivals: nodes that come after
-    /// `asker` in the order of sending, but already have this node's permission.
+    /// Records that the peer `asker` asks for permission to send, with the message `claim`. Returns the nodes that this
+    /// node has already given permission, although they come after `asker` in the order of sending.
     ///
-    /// The request has to be forwarded to them before it is answered, because `asker` may be unable to reach them. Each
-    /// rival is either sending by now or has to give way.
+    /// This node has to forward the request to those nodes before it answers, because `asker` may be unable to reach
+    /// them. Each of them is either sending by now or has to give way.
     pub fn rivals(&mut self, asker: &Name, claim: &Claim, log_count: u64, roster: &Roster, now: Instant) -> Vec<Name> {
         self.receive(asker, claim, Duration::ZERO, now);
         let theirs = Rank::new(claim.incumbent, claim.hand_overs, asker);
@@ -380,8 +380,8 @@ impl Claims {
         state.peer_claims.iter().filter(is_rival).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// Records the answer of the peer `holder`, to which this node has forwarded another node's request for permission
-    /// to send. `own` is what `holder` says about its own attempt for `key`.
+    /// Records the reply of the peer `holder` after this node forwarded it a third node's request for permission to
+    /// send. `own` is the state of that peer's own attempt to send the notification for `key`, if it has one.
     pub fn consulted(&mut self, holder: &Name, key: KeyId, own: Option<&Claim>, now: Instant) {
         if let Some(claim) = own.filter(|claim| claim.key == key) {
             self.receive(holder, claim, Duration::ZERO, now);
@@ -410,8 +410,9 @@ impl Claims {
         }
     }
 
-    /// Stores `claim`, in which the peer `holder` announced the state of its attempt to send, `age` ago. If the peer
-    /// has withdrawn or failed and a local notification was waiting for the peers, returns that notification's key.
+    /// Stores `claim`, a report from the peer `holder` about its attempt to send a notification. `age` is how old the
+    /// report is. If the peer has withdrawn or failed, returns the key of the local notification to wake, if one was
+    /// waiting for the peers.
     pub fn receive(&mut self, holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Option<LogKey> {
         if self.is_full_for(claim.key) {
             return None;
@@ -457,8 +458,8 @@ impl Claims {
         std::mem::take(&mut self.ignored)
     }
 
-    /// Records that the peer `holder` has stopped or is unreachable. The requests that it had in flight are remembered
-    /// as orphaned, because they may still reach the receiver.
+    /// Records that the peer `holder` has stopped or is unreachable. Its unanswered requests to receivers are
+    /// remembered, because they may still arrive there.
     pub fn peer_lost(&mut self, holder: &Name, now: Instant) {
         for state in self.keys.values_mut() {
             let open = state.peer_claims.iter().find(|remote| remote.holder == *holder && remote.is_open());
@@ -468,8 +469,8 @@ impl Claims {
         }
     }
 
-    /// Stores `claim`, the announcement of an attempt to send by the node `holder`, which a third node has passed on.
-    /// `holder` may equal `me`, this node's name, if the attempt was made before this node restarted.
+    /// Stores `claim`, a report about an attempt of the node `holder` to send a notification, which another node has
+    /// forwarded. `me` is this node's name. It equals `holder` if this node made the attempt before it restarted.
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
             // Older Carillon versions also relay questions as orphans, although no request may have followed them.
@@ -483,9 +484,12 @@ impl Claims {
         }
     }
 
-    /// Records which nodes' attempts to send for `key` have succeeded, after the notification log's entry has changed.
-    /// `wrote(node, began)` says whether the entry has the notification of the attempt that `node` began at `began`.
-    /// Other nodes that are sending still count as sending, because two nodes may both have begun during a partition.
+    /// Handles a change of the notification log's entry for `key`, by marking the peers' attempts that it shows as
+    /// successful. `wrote` takes a node's name and the start of its attempt, and says whether the entry has that
+    /// attempt.
+    ///
+    /// Any other node that is sending still counts as sending, because two nodes may both have begun during a network
+    /// partition.
     pub fn note_logged(&mut self, key: KeyId, log_count: u64, wrote: impl Fn(&str, Instant) -> bool) {
         let Some(state) = self.keys.get_mut(&key) else { return };
 
@@ -502,8 +506,8 @@ impl Claims {
         state.orphans.release(wrote);
     }
 
-    /// Returns until when another process's request for `key` may still reach the receiver, although that request was
-    /// abandoned or is overdue. `None` if there is no such request.
+    /// Returns until when an abandoned or overdue request for the notification `key` may still reach the receiver. Only
+    /// requests of other processes count. `None` if there is no such request.
     #[must_use]
     pub(super) fn orphaned_until(&self, key: KeyId, now: Instant) -> Option<Instant> {
         let state = self.keys.get(&key)?;
@@ -534,8 +538,8 @@ impl Claims {
         state.peer_claims.iter().filter(may_send).map(|remote| remote.holder.clone()).collect()
     }
 
-    /// Returns the peer that has announced that it wants to send or is sending for `key`, and which of the two it does.
-    /// Of several peers, it is the one whose announcement expires last. It is only for display.
+    /// Returns, for display, the peer that is handling the notification for `key`, and whether it is asking for
+    /// permission or already sending. If several peers are, returns the one whose report stays valid longest.
     #[must_use]
     pub fn holder(&self, key: KeyId, log_count: u64, now: Instant) -> Option<(Name, ClaimPhase)> {
         let valid = |remote: &PeerClaim| {
@@ -562,8 +566,8 @@ impl Claims {
         self.sending > 0
     }
 
-    /// Returns a fresh "still sending" announcement for each of this node's requests in flight. The caller has to
-    /// broadcast them before the previous announcements expire on the peers.
+    /// Returns a "still sending" message for each notification that this node is sending right now. The caller has to
+    /// broadcast them regularly, because the peers stop waiting once the previous message has expired.
     pub fn renewals(&mut self, now: Instant) -> Vec<Claim> {
         if self.sending == 0 {
             return Vec::new();
@@ -576,8 +580,8 @@ impl Claims {
         own.into_iter().map(|(key, own)| self.next_claim(key, &own, now)).collect()
     }
 
-    /// Frees memory: drops the nodes' expired announcements of attempts to send, and the notification log keys for
-    /// which nothing is left to track.
+    /// Frees memory by dropping expired reports of attempts to send, and then the entries of notifications that have no
+    /// state left.
     pub fn sweep(&mut self, now: Instant) {
         self.keys.retain(|_, state| {
             state.peer_claims.retain(|remote| remote.is_needed(now));

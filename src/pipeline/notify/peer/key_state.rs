@@ -28,8 +28,8 @@ pub struct OwnClaim {
     pub failing: Option<Failed>,
 }
 
-/// This node's failures to send one notification, from which it follows when the next attempt is made, and by which
-/// node.
+/// The record of this node's failed attempts to send one notification. It determines when the next attempt is made, and
+/// by which node.
 #[derive(Clone, Copy, Debug)]
 pub struct Failed {
     pub retry_at: Instant,
@@ -37,10 +37,11 @@ pub struct Failed {
     pub incumbent: bool,
     /// Whether the last request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
-    /// Whether peers may try at once, without waiting for `retry_at`.
+    /// Whether peers may try to send the notification right after this node's failure, without waiting for the backoff
+    /// to end at `retry_at`.
     pub is_next_free: bool,
-    /// Whether any peer may take the notification over, even one that knows the alerts only from gossip. That is so if
-    /// this node knows them only from gossip too, or does not retry before the next flush.
+    /// Whether any peer may take over the failed notification, even a peer that knows the alerts only from gossip. It
+    /// is set if this node also knows them only from gossip, or will not retry before the next flush.
     pub is_open_to_all: bool,
     /// The number of this node's consecutive failures to send the notification.
     pub refusals: u32,
@@ -67,8 +68,8 @@ pub struct PeerClaim {
     pub agreed: bool,
     /// Whether the notification log shows that this attempt of the peer has succeeded.
     pub is_logged: bool,
-    /// The notification log entry's count of notifications, after other nodes logged theirs while this peer was
-    /// sending. Counts up to this value do not mean that this peer's attempt is over.
+    /// The log entry's count of notifications, as last seen while this peer was still sending. Other nodes'
+    /// notifications may have raised it. Only a higher count shows that this peer's attempt is over.
     pub concurrent_count: u64,
 }
 
@@ -91,9 +92,10 @@ pub struct KeyState {
 /// are compared from top to bottom ("Position" in docs/developing/notifying.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank<'a> {
-    /// Whether the node has failed and keeps the next attempt for itself. Such a node goes before all others.
+    /// Whether the node has failed to send the notification and will retry it itself. Such a node goes before all
+    /// others.
     incumbent: Reverse<bool>,
-    /// How often the node has failed and left the next attempt to the others.
+    /// How often the node has failed to send this notification and then let the other nodes try next.
     hand_overs: u32,
     name: &'a str,
 }
@@ -110,8 +112,9 @@ impl<'a> Rank<'a> {
 }
 
 impl PeerClaim {
-    /// Builds the local record of `claim`, the announcement of an attempt that the peer `holder` sent `age` before
-    /// `now`. Its relative times become instants on this node's clock.
+    /// Converts `claim`, a report from the peer `holder` about its attempt to send, into the form that this node
+    /// stores. The report's relative times become instants on this node's clock. `age` is how old the report is at
+    /// `now`.
     pub fn received(holder: &Name, claim: &Claim, age: Duration, now: Instant) -> Self {
         let at = now.checked_sub(age).unwrap_or(now);
         PeerClaim {
@@ -181,9 +184,10 @@ impl PeerClaim {
         is_valid.then_some(expires)
     }
 
-    /// Converts the peer's announcement back to its wire format, to relay it to other nodes. Its `log_count` includes
-    /// notifications that others logged during the attempt. Otherwise a node that has those in its log would think that
-    /// the attempt is over.
+    /// Converts the stored report of a peer's attempt back to its wire format, to forward it to other nodes.
+    ///
+    /// The result's `log_count` includes notifications that other nodes logged during the attempt. Otherwise a node
+    /// that has seen those notifications would think that the attempt is over.
     pub fn claim(&self, key: KeyId) -> Claim {
         Claim {
             key,
@@ -248,16 +252,16 @@ impl KeyState {
         self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
-    /// Whether some peer has yet to try this notification: its gossip has settled, and it has not reported that it
-    /// failed and leaves the next attempt to the others.
+    /// Whether some peer still has to try to send this notification. A peer has tried once it has reported a failure
+    /// and let the others go next. Peers whose gossip has not settled do not count.
     pub fn has_untried(&self, log_count: u64, roster: &Roster) -> bool {
         let has_tried =
             |name: &Name| self.failing(log_count, roster).any(|remote| remote.holder == *name && remote.hand_overs > 0);
         roster.ready.iter().any(|name| *name != roster.me && !has_tried(name))
     }
 
-    /// Returns the instant from which each node counts the wait for its position. That is `base`, or the latest retry
-    /// time of any reachable node that has failed, if that is later.
+    /// Returns when the waits for cluster position begin for this notification. That is normally `base`. If reachable
+    /// nodes have failed to send it, the waits do not begin before the last of their backoffs has ended.
     pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
         self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)

@@ -37,20 +37,23 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// Returns a future that is ready when gossip has settled, so that this node may notify. `None` if it may already.
     fn settling(&self) -> Option<BoxFuture<'_, ()>>;
 
-    /// Returns until when this node searches for peers; `None` if it does not search. A node that started without
-    /// silences and log does so, because stale DNS answers may hide the peers that have them.
+    /// Returns until when this node keeps looking for peers; `None` if it is not looking. A node looks if it started
+    /// with no silences and no notification log, because stale DNS answers may hide the peers that have them.
     fn search_until(&self) -> Option<Instant> {
         None
     }
 
     fn position(&self) -> Position;
 
-    /// Returns what the peers have announced about their attempts for `key`.
+    /// Returns what the peers have reported about their attempts to send the notification for `key`, such as requests
+    /// in flight and failures.
     fn peer_attempts(&self, key: &LogKey, log_count: u64) -> PeerAttempts;
 
-    /// Returns how long the notification for `key` has to wait: for peers that are about to send or are sending it, and
-    /// for this node's position, counted from `base`. The wait is ended early if a peer withdraws. `delay` is an extra
-    /// wait for Alertmanagers in the cluster, which applies only to the first attempt.
+    /// Returns how long the notification for `key` has to wait for peers that are sending it or about to, and for this
+    /// node's cluster position. The notification is woken early if a peer withdraws.
+    ///
+    /// The wait for the position starts at `base`. `delay` is an extra wait that lets Alertmanagers in the cluster send
+    /// first, and applies only to the first attempt.
     fn peer_waits(&self, key: &LogKey, log_count: u64, base: Instant, delay: Duration) -> PeerWaits;
 
     /// Asks all peers for permission to send a notification. Completes when all have answered or timed out, and the
@@ -74,8 +77,8 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     }
 }
 
-/// A peer's state of one aggregation group that the notification log does not show, such as its flush schedule. A node
-/// that was down or paused adopts this state to catch up.
+/// The state of one aggregation group on a peer, as far as the notification log does not show it: for example, its
+/// flush schedule. A node that was down or paused copies this state to catch up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PeerGroup {
     /// Identifies the group by its route's index in the routing tree and the fingerprint of its group labels.
@@ -83,7 +86,8 @@ pub struct PeerGroup {
     pub times: FlushTimes,
     /// Whether the peer is still delivering a notification of the group.
     pub is_sending: bool,
-    /// The peer's state of each alert in the group that is resolved now, or that an earlier flush found resolved.
+    /// What the peer remembers about the group's resolved alerts. It has one item for each alert that is resolved now,
+    /// or that an earlier flush found resolved.
     pub ends: Vec<PeerEnd>,
 }
 
@@ -116,8 +120,8 @@ pub struct PeerEnd {
 /// What the peers have announced about their attempts to send one notification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerAttempts {
-    /// Until when another process counts as sending this notification, going by its last announcement; `None` if none
-    /// counts as sending.
+    /// Until when this node assumes that another process is sending this notification, based on that process's last
+    /// report. `None` if no other process is sending it.
     pub in_flight_until: Option<Instant>,
     /// Until when resolved alerts must not be sent, because a request that some node abandoned may still reach the
     /// receiver. If it arrived after the resolution, the receiver would be left with "firing". `None` if there is no
@@ -143,8 +147,8 @@ pub enum Step {
     /// The peers have answered this node's request for permission, and it now wants to start sending. This step can be
     /// denied.
     Begin { log_count: u64 },
-    /// This node sends without the peers' permission. They are to keep from sending while the request runs, for up to
-    /// `limit`.
+    /// This node sends without the peers' permission. The peers should not send the same notification while its request
+    /// runs, but they wait no longer than `limit`.
     Force { log_count: u64, limit: Duration },
     /// The request in flight may take this long in total, so the peers have to keep waiting.
     Extend(Duration),
@@ -191,9 +195,9 @@ pub struct Position {
     /// The extra wait before sending if this node knows the alerts only from gossip. It lets the nodes to which
     /// Prometheus posted the alerts try first.
     pub takeover: Duration,
-    /// How much this node's wait is shortened if a new firing alert was posted directly to it. It then sends shortly
-    /// after the node in second position would. Behind a load balancer, the nodes before it may not have been sent the
-    /// alert.
+    /// How much earlier than its cluster position allows this node may send, if Prometheus posted a new firing alert
+    /// directly to it. It then sends shortly after the second node would. The reason is that behind a load balancer,
+    /// the nodes before it may not have received the alert.
     pub head_start: Duration,
     /// The extra wait that lets every live Alertmanager send before this node.
     pub delay_to_go_last: Duration,
@@ -278,8 +282,8 @@ pub enum HandOver {
     AfterRetries,
     /// A peer may try at once. This is for a request that was not sent or got no answer.
     AtOnce,
-    /// A peer may try at [`Failing::retry_at`], as the next Alertmanager would. This is for a permanent failure, a
-    /// refused mail login, and a request that is still connecting.
+    /// A peer may try when this node's backoff ends at [`Failing::retry_at`], much as the next Alertmanager in a
+    /// cluster would. This is for a permanent failure, a refused mail login, and a request that is still connecting.
     InTurn,
 }
 

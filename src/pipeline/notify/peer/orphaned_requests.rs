@@ -8,8 +8,9 @@ use tokio::time::Instant;
 use super::claim::{Claim, ClaimPhase, KeyId, Name, millis};
 use crate::base::durations::ORPHANED_REQUEST_AGE_MAX;
 
-/// The sequence number that marks a relayed [`Claim`] as the report of an orphaned request: one that its node abandoned
-/// in flight. No node uses this number for its own announcements.
+/// A special sequence number for a [`Claim`], the message that reports a node's attempt to send. It says that the node
+/// abandoned its request in flight, so the request may still reach the receiver. Ordinary reports never use this
+/// number.
 const ORPHANED: u64 = 0;
 
 /// The requests for one notification log key that their nodes abandoned in flight, and that may still reach the
@@ -39,8 +40,8 @@ impl Orphans {
         self.0.iter().filter(move |orphan| orphan.until > now)
     }
 
-    /// Forgets the abandoned requests that the notification log shows as delivered. `is_logged` tells that from a
-    /// request's node and start time.
+    /// Forgets the abandoned requests that did reach the receiver. `is_logged` takes a request's node name and start
+    /// time, and says whether the notification log shows that request as delivered.
     pub fn release(&mut self, is_logged: impl Fn(&str, Instant) -> bool) {
         self.0.retain(|orphan| !is_logged(&orphan.holder, orphan.started));
     }
