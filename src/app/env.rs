@@ -1,4 +1,5 @@
-//! The values that every step of a node's start needs: the flags, the [`Machine`], the clock and the metrics.
+//! The values that every step of a node's start needs: the flags, the injected dependencies such as disk and network
+//! ([`Machine`]), the clock and the metrics.
 
 use std::sync::Arc;
 

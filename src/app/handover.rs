@@ -24,8 +24,8 @@ use crate::{
 
 /// The time between two checks of the cluster's members.
 const STEP: Duration = Duration::from_millis(500);
-/// Divides this node's uptime to give the pause between two copies of an Alertmanager's alerts. The pause may grow,
-/// because Prometheus's own resends soon give a new node all alerts.
+/// A node copies an Alertmanager's alerts repeatedly, and pauses in between for its own uptime divided by this number.
+/// The pause may grow because Prometheus's resends soon give a new node all alerts anyway.
 const AGE_PER_PAUSE: u32 = 20;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The minimum pause between two requests for an Alertmanager's alerts, as a multiple of the time that the last one
@@ -35,12 +35,12 @@ const PAUSE_FACTOR: u32 = 9;
 /// does not answer at all.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
 const LIST_LIMIT: Duration = Duration::from_secs(5);
-/// The maximum age of this node's copy of an Alertmanager's alerts at which it is still imported, once the last
-/// Alertmanager has left. Too many alerts of an older copy may have ended.
+/// When the last Alertmanager leaves the cluster, this node imports its latest copy of that Alertmanager's alerts,
+/// unless the copy is older than this. In an older copy, too many alerts may have ended.
 const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
-/// The port and the route prefix of this node's API. The Alertmanager that this node replaced had the same flags, so
-/// the remaining Alertmanagers probably have their API there too.
+/// Where to look for the API of the Alertmanagers in the cluster: at this node's own port and route prefix. This node
+/// has replaced an Alertmanager with the same flags, so the others probably use them too.
 pub(super) struct ApiLocation {
     pub port: u16,
     pub route_prefix: String,

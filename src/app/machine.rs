@@ -29,7 +29,7 @@ pub type PeerSource = Arc<dyn Fn(Option<&Coordinator>) -> Peer + Send + Sync>;
 #[derive(Clone)]
 pub struct Machine {
     pub clock: Clock,
-    /// Whether a member of a cluster corrects `clock` by its peers' clocks.
+    /// Whether the node, when it is in a cluster, adjusts its clock to the time that most of its peers show.
     pub corrects_clock: bool,
     pub random: Random,
     pub tracer: Tracer,
@@ -57,8 +57,8 @@ impl Machine {
         Machine::with(Clock::system(), Random::system())
     }
 
-    /// Returns a machine with an in-memory disk and seeded random numbers. `config` returns the text of the
-    /// configuration file.
+    /// Returns dependencies for a node with an in-memory disk and seeded random numbers. The callback `config` supplies
+    /// the text of the configuration file.
     #[must_use]
     pub fn in_memory(
         clock: Clock,

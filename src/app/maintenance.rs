@@ -1,5 +1,5 @@
-//! The periodic tasks of a node: garbage collection, the sweep of `pipeline::on_call`, checking secret files, and
-//! writing the snapshot files of the silences and the notification log.
+//! The periodic tasks of a node: garbage collection, the on-call features (such as extending acknowledgements),
+//! checking secret files, and writing the snapshot files of the silences and the notification log.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -42,8 +42,8 @@ const SECRET_FILES_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The time between two checks of the memory limit, which changes when the container is resized.
 const LIMIT_INTERVAL: Duration = Duration::from_secs(20);
-/// The change in the alerts' size, in bytes, above which the allocator's free memory is returned to the system. Much
-/// memory is free after such a change in either direction.
+/// When the stored alerts have grown or shrunk by more than this many bytes, the allocator's free memory is returned to
+/// the system. Either change leaves much memory free.
 const RELEASE_AFTER_BYTES: usize = 8 << 20;
 
 /// Owns a node's periodic tasks, which run at the intervals that the flags give. Dropping it stops them.

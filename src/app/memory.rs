@@ -4,15 +4,15 @@ use std::path::Path;
 
 use crate::config::server_flags::Options;
 
-/// By default, stored alerts may use the available memory divided by this number. A notification about all alerts takes
-/// as much again, and so may requests and the traffic between nodes.
+/// By default, stored alerts may use the available memory divided by this number. The rest is needed too: a
+/// notification about all alerts is as large as they are, and so may be the API requests and the traffic between nodes.
 const ALERTS_SHARE: u64 = 4;
 /// The lower bound of the default size limit of a request body; `BODY_BYTES_MAX` is the upper one. Between them, the
 /// limit is half of the memory that stored alerts may use.
 const BODY_BYTES_MIN: usize = 32 << 20;
 const BODY_BYTES_MAX: usize = 256 << 20;
-/// The memory limit for alerts is divided by this number to give the maximum number of delivery attempts in flight.
-/// Attempts are limited because each one's connection has buffers.
+/// One delivery attempt may be in flight for every this many bytes of the memory limit for alerts. Attempts are limited
+/// because each one's connection has buffers.
 const BUDGET_PER_ATTEMPT: usize = 64 << 10;
 
 /// The memory budget for alerts and the maximum size of a request body, both in bytes.
@@ -32,8 +32,9 @@ impl Memory {
         Memory { alerts, body }
     }
 
-    /// Returns how many bytes the notification log may spend on entries whose alerts are gone. Without a limit, they
-    /// would pin an alert storm's memory. It is lower if the memory for alerts is nearly used up (`is_crowded`).
+    /// Returns how many bytes the notification log may use for entries whose alerts no longer exist. Without a limit,
+    /// those entries would hold much memory after an alert storm. The limit is lower if the memory for alerts is nearly
+    /// used up (`is_crowded`).
     pub fn past_log_entries(self, is_crowded: bool) -> usize {
         self.alerts / if is_crowded { 128 } else { 8 }
     }

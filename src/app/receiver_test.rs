@@ -162,8 +162,8 @@ impl Tester {
     }
 }
 
-/// Renders the route labels for a test `notification`. They are those of the route that takes the test's alert to the
-/// receiver, or else those of the receiver's first route.
+/// Renders the labels that a route defines for its notifications, for use in a test `notification`. It uses the route
+/// that would take the test's alert to the receiver, or else the receiver's first route.
 fn route_labels(root: &Arc<Route>, templates: &Templates, notification: &Notification) -> Labels {
     let router = Router::new(root);
     let matching = notification.alerts.iter().flat_map(|alert| router.targets(&alert.labels));

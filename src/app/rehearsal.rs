@@ -35,7 +35,8 @@ use crate::{
 
 pub const EXTERNAL_URL: &str = "http://alertmanager.example.org";
 const GENERATOR_URL: &str = "http://prometheus.example.org/graph";
-/// How long before their scripted time silences are changed, so that they precede the alerts and flushes of that time.
+/// In a rehearsal (a simulated run of a configuration), silences are changed this long before their scripted time. They
+/// thus precede the alerts and flushes scripted for the same time.
 const AHEAD: TimeDelta = TimeDelta::milliseconds(1);
 /// The longest step by which a rehearsal advances virtual time, before it checks whether the caller's callback has
 /// asked it to stop.
@@ -225,7 +226,8 @@ impl EventSink {
     }
 }
 
-/// A guard that tells the caller that a rehearsal has no more events when it is dropped, even after a panic.
+/// A guard that signals the end of a simulated run's events when it is dropped. The caller thus stops waiting for
+/// events even after a panic.
 struct EndGuard(EventSink);
 
 impl Drop for EndGuard {
@@ -388,8 +390,8 @@ fn draft(silence: &ScriptedSilence, script: &Script) -> Draft {
     Draft { starts_at: Some(from), ends_at, comment: silence.comment.clone(), ..acknowledgement }
 }
 
-/// Ends a rehearsal's `scripted` silence that would otherwise renew itself. That is the `ACK!` silence `id`, or every
-/// silence that a recurring (`EVERY!`) one has created.
+/// Ends a self-renewing silence of a simulated run, which `scripted` describes. For an acknowledgement (`ACK!`), it
+/// ends the silence `id`. For a recurring silence (`EVERY!`), it ends every occurrence.
 async fn end_silence(node: &Node, id: Option<&SilenceId>, scripted: &ScriptedSilence) {
     let schedule = scripted.comment.strip_prefix("EVERY!").map(str::trim);
     for silence in node.api.silences.all() {

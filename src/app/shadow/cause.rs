@@ -71,8 +71,8 @@ impl TheirNotification<'_> {
         is_their_source && inhibitor.rule(rule).is_some_and(|rule| routing.they_share(&rule))
     }
 
-    /// Returns what mutes the alert in Carillon: an inhibition or a silence. Returns `None` if nothing does, or if
-    /// Alertmanager does not list the alert as active either.
+    /// Explains why Carillon has not notified an alert that is active in Alertmanager: an inhibition or a silence mutes
+    /// it here. Returns `None` if nothing mutes it here, or if it is not active in Alertmanager either.
     fn suppression(&self, api: &Api, now: Time) -> Option<Cause> {
         let Firing { labels, fingerprint, active_since, .. } = self.firing;
 

@@ -46,7 +46,8 @@ struct Failure {
 
 pub struct ClusterPort {
     label: String,
-    /// The host in `--shadow.of`. Behind `docker run -p`, the cluster port can be reached only at this host.
+    /// The host name in `--shadow.of`, at which Alertmanager's cluster port is tried too. If Alertmanager runs behind
+    /// `docker run -p`, its advertised address is unreachable and only this host works.
     host: String,
     clock: Clock,
     /// The address of the Alertmanager cluster port that last answered, which is tried first.

@@ -20,7 +20,7 @@ use crate::{
 /// How far ahead `endsAt` is set on an alert copied from Alertmanager. It exceeds the longest time between two polls of
 /// Alertmanager, so a copy never expires by itself.
 const LIFETIME: TimeDelta = TimeDelta::minutes(6);
-/// How long after a restart of Alertmanager a sender may still post again an alert that the restart has lost.
+/// How long after a restart of Alertmanager the senders may need to post again the alerts that it lost in the restart.
 const REPOST_MAX: TimeDelta = TimeDelta::minutes(5);
 const BATCH_MAX: usize = 2000;
 
@@ -55,9 +55,9 @@ fn post_again(api: &Api, alert: &Alert, ends_at: Time, now: Time) {
 }
 
 impl Copier {
-    /// Copies Alertmanager's alerts and silences from `state` into this node, and ends those that it no longer lists.
-    /// Fails if the two still differ: some did not fit, or were kept because Alertmanager may have lost them in a
-    /// restart.
+    /// Copies Alertmanager's alerts and silences from `state` into this node, and ends the copies that Alertmanager no
+    /// longer lists. Fails if this node still differs from Alertmanager afterwards. That happens if copies did not fit,
+    /// or were kept because Alertmanager may only have lost the originals in a restart.
     pub async fn copy(&mut self, state: &State, api: &Api, now: Time) -> Result<(), Trouble> {
         // A restarted Alertmanager has an alert only after its next post, and may get silences only from its peers.
         let is_young = now - state.started_at < GRACE_MAX;
@@ -74,8 +74,9 @@ impl Copier {
         if keeps_alerts || keeps_silences { Err(Trouble::StaleCopy) } else { Ok(()) }
     }
 
-    /// Resolves the copied alerts that Alertmanager's `state` no longer lists. Keeps those that it may only have lost
-    /// in a restart, and returns whether there are any. `is_young` says that Alertmanager has just started.
+    /// Resolves the copied alerts that Alertmanager's `state` no longer lists. An alert is kept if Alertmanager may
+    /// only have lost it in a restart. Returns whether any alert was kept. `is_young` says that Alertmanager has just
+    /// started.
     fn end_vanished_alerts(&mut self, state: &State, api: &Api, is_young: bool, now: Time) -> bool {
         let listed = state.alerts.iter().map(|it| (it.labels.fingerprint(), (state.started_at, it.ends_at)));
         let before = std::mem::replace(&mut self.alerts, listed.collect());
@@ -130,8 +131,8 @@ impl Copier {
         }
     }
 
-    /// Expires the copies of the silences that are not in `listed`. If Alertmanager has just started (`is_young`),
-    /// keeps them instead, and returns whether there are any.
+    /// Expires the copied silences that Alertmanager no longer has in `listed`. If Alertmanager has just started
+    /// (`is_young`), they are kept instead. Returns whether any silence was kept.
     async fn end_vanished_silences(&mut self, listed: &[ListedSilence], api: &Api, is_young: bool, now: Time) -> bool {
         let ids: BTreeSet<&str> = listed.iter().map(|silence| silence.id.as_str()).collect();
         self.silences.retain(|id, _| ids.contains(id.as_str()));

@@ -159,8 +159,8 @@ impl Firing {
         find_or_add(&mut self.watches, |watch| watch.receiver == *receiver, new)
     }
 
-    /// Moves the alert's expected flush to `group_wait` after its arrival, on each route where it joins a new group.
-    /// `is_new` says whether a group has yet to have its first flush.
+    /// Expects the alert's first flush `group_wait` after its arrival, on each route where the alert joins a new group.
+    /// The callback `is_new` says whether a group has not been flushed yet.
     pub fn open_groups(&mut self, is_new: impl Fn(GroupId) -> bool) {
         for watch in &mut self.watches {
             for path in watch.paths.iter_mut().filter(|path| is_new(path.group)) {
@@ -170,9 +170,9 @@ impl Firing {
         }
     }
 
-    /// Notes for each integration whether Alertmanager or Carillon may have missed the end of the alert's previous
-    /// firing (`before`), and so may not notify it again. `is_held` says whether a group in Carillon still has that
-    /// firing.
+    /// Handles an alert that fires again; `before` is its previous firing. Alertmanager or Carillon may have missed the
+    /// gap between the two, and would then send no new notification. This is noted for each integration. `is_held` says
+    /// whether a group in Carillon still has the previous firing.
     pub fn follow_on(&mut self, before: &Firing, is_held: bool) {
         for old in &before.watches {
             let is_short_pause = before.may_be_in_group(old.slowest, self.from);
@@ -187,8 +187,8 @@ impl Firing {
         }
     }
 
-    /// Assumes that Carillon may already have notified this alert, so that a missing notification is not held against
-    /// it. This is for an alert that began to fire while Alertmanager was not being observed.
+    /// Assumes that Carillon may already have notified this alert, so that the comparison with Alertmanager does not
+    /// report a missing notification. This is for an alert that began to fire while Alertmanager was not being polled.
     pub fn assume_maybe_notified(&mut self, routing: &Routing) {
         for watch in &mut self.watches {
             for name in routing.our_integrations(&watch.receiver) {

@@ -39,14 +39,15 @@ use crate::{
     net::web_file::WebFile,
 };
 
-/// The folder in `--storage.path` that has all data of a shadow. A real node never looks for a notification log there.
+/// The subfolder of `--storage.path` for all data of a shadow node (`--shadow.of`), which sends nothing. A real node
+/// never reads it, and so cannot mistake the shadow's notification log for sent notifications.
 const DIRECTORY: &str = "shadow";
 /// The size limit of a response from Alertmanager is the alerts' memory budget divided by this number. A response is in
 /// memory in several forms, in addition to the alerts.
 const ANSWER_SHARE: usize = 4;
 const ANSWER_BYTES_MIN: usize = 4 << 20;
-/// The memory limit for alerts is divided by this number to give how many pairs of a firing alert and a receiver a
-/// shadow node may track.
+/// A shadow node (`--shadow.of`) may track one pair of a firing alert and a receiver for every this many bytes of the
+/// memory limit for alerts.
 const BUDGET_PER_WATCH: usize = 4 << 10;
 
 pub struct Shadow {
@@ -68,8 +69,8 @@ pub(super) fn log(opened: &Opened) -> Option<Arc<ShadowLog>> {
 }
 
 impl Shadow {
-    /// Returns a shadow that reads `source`, and changes `machine` so that it cannot send notifications, traces or
-    /// events.
+    /// Creates a shadow, which compares this node's notifications with those of the Alertmanager `source`. Also changes
+    /// the node's dependencies (`machine`), so that it cannot send notifications, traces or events.
     pub fn new(source: Box<dyn Source>, machine: &mut Machine) -> Self {
         let load = Arc::clone(&machine.config);
         machine.config = Arc::new(move |path, options| {
@@ -81,8 +82,9 @@ impl Shadow {
         Shadow { source, notes, lacks_login: false }
     }
 
-    /// Returns a shadow if `--shadow.of` is set, and moves the storage path in `options` to the shadow's folder. Fails
-    /// if Alertmanager does not answer, unless it has answered in an earlier run and may only be down.
+    /// Sets the node up as a shadow of an Alertmanager if `--shadow.of` is set, and points the storage path in
+    /// `options` to a subfolder. Fails if Alertmanager does not answer. That is tolerated if it answered in an earlier
+    /// run, since it may only be down.
     pub(super) async fn prepare(options: &mut Options, machine: &mut Machine) -> Result<Option<Self>, ShadowError> {
         let path = options.storage_path.join(DIRECTORY);
         let Some(flags) = &options.shadow else {
@@ -132,9 +134,9 @@ impl Shadow {
     }
 }
 
-/// Whether the start may go on despite `error`, because the Alertmanager at `url` may only be down. The data in `path`
-/// must show that it has answered before. A proxy may answer anything for a server that is down, but hardly that the
-/// password is wrong.
+/// Whether `error` may only mean that the Alertmanager at `url` is down, so that this node can start anyway. The data
+/// saved in `path` must show that it has answered before. A rejected password does not count as an outage, while any
+/// other response may come from a proxy in front of a stopped server.
 fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
     let is_denied = matches!(error.of_request(), Some(RequestError::Denied { .. }));
     !is_denied && DryRunDisk::new(path).is_ok_and(|disk| ShadowLog::has_read(&disk, url))

@@ -1,4 +1,5 @@
-//! The notifiers of a shadow. Each builds its message in a dry run, records that, and sends nothing.
+//! The notifiers of a shadow node (`--shadow.of`), which only compares itself with an Alertmanager. Each builds its
+//! message and records that it would have sent it, but sends nothing.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -30,8 +30,8 @@ const PAUSE_AFTER_ERRORS: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(120);
 /// The pause between two polls of Alertmanager, as a multiple of the time that it took to answer.
 const PAUSE_FACTOR: u32 = 40;
-/// A poll of Alertmanager that is late by more than the usual pause plus this time shows that this process has stalled.
-/// That leaves a gap in the comparison.
+/// If a poll of Alertmanager is late by more than the usual pause between polls plus this time, this process counts as
+/// having stalled. The comparison with Alertmanager then has a gap.
 const STALL_MIN: Duration = Duration::from_secs(5);
 /// How often a poll of Alertmanager is saved although nothing has changed. If this process is killed, the gap in the
 /// saved comparison begins at the last saved poll.

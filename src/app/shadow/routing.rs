@@ -20,8 +20,8 @@ use crate::{
     pipeline::Router,
 };
 
-/// The top-level keys of Alertmanager's configuration that are parsed unchanged. The other sections have masked
-/// secrets, and vary with Alertmanager's release.
+/// The top-level sections of Alertmanager's configuration that are parsed as its status API shows them. The other
+/// sections are not, because they have masked secrets and vary with Alertmanager's release.
 const KEYS: [&str; 4] = ["route", "inhibit_rules", "time_intervals", "mute_time_intervals"];
 
 /// A set of integrations, each as the receiver's name and a name such as `webhook[0]`.

@@ -1,4 +1,5 @@
-//! The data that a shadow reads from an Alertmanager, and the trait through which it reads them.
+//! The data that a shadow node (`--shadow.of`) reads from the Alertmanager that it compares itself with, and the trait
+//! for reading it.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -24,8 +24,8 @@ use crate::{
 
 /// The maximum time after its flush at which a slow notification is expected to appear in Alertmanager's log.
 const DELIVERY_MAX: TimeDelta = TimeDelta::minutes(1);
-/// How far the polls may lag behind Alertmanager while it is still assumed that they see every alert. With a longer
-/// lag, an alert that fires for one of Prometheus's usual evaluation intervals may fall between two polls.
+/// If this node's view of Alertmanager lags by no more than this, its polls are assumed to see every alert. With a
+/// longer lag, an alert that fires for just one Prometheus evaluation interval may fall between two polls.
 const CLOSE_LAG_MAX: TimeDelta = TimeDelta::seconds(20);
 /// The time allowed for copying the alerts of one poll of Alertmanager into this node. A flush that is due sooner may
 /// miss the new alerts.
@@ -50,7 +50,8 @@ pub struct Round<'a> {
 pub struct Tracker {
     /// For each alert, the latest period in which it fired, with what Alertmanager and Carillon have notified about it.
     firings: BTreeMap<AlertHash, Firing>,
-    /// The earlier firings of alerts that have fired again. They are kept until their last change is saved.
+    /// The records of earlier firings of alerts that have since fired again. Each is kept until its comparison with
+    /// Alertmanager has been saved.
     replaced: Vec<Firing>,
     /// Alertmanager's notification log as the last poll found it.
     log: Option<Log>,
@@ -78,8 +79,8 @@ impl Round<'_> {
         self.api.alerts.get(firing.fingerprint).is_some_and(|entry| self.api.dispatcher.has_in_group(&entry))
     }
 
-    /// Whether Carillon's log entry for `key` has had `alert` as firing since before `reset_at`, the time of the last
-    /// restart or reload. Carillon may have missed the alert's end then.
+    /// Whether Carillon's notification log entry for `key` has listed `alert` as firing since before the last restart
+    /// or reload (`reset_at`). If so, Carillon may have missed that the alert ended in between.
     fn is_left_open(&self, key: &LogKey, alert: AlertHash, reset_at: Option<Time>) -> bool {
         self.nflog.peek(key).is_some_and(|ours| Some(ours.notified_at) < reset_at && ours.has_as_firing(alert))
     }
@@ -225,8 +226,9 @@ impl Tracker {
         }
     }
 
-    /// Marks it as an intended difference if only Carillon has just notified an alert that is under an `ACK!` silence.
-    /// Carillon lets a new firing through, while Alertmanager treats it as an ordinary silence.
+    /// Finds alerts under an acknowledgement (an `ACK!` silence) that Carillon has notified and Alertmanager has not,
+    /// and marks that difference as intended. Carillon notifies a new firing despite such a silence, while Alertmanager
+    /// mutes it.
     pub fn note_acknowledged(&mut self, round: &Round<'_>) {
         let is_muted = |firing: &Firing| firing.until.is_none() && firing.active_since.is_none();
 
@@ -242,8 +244,9 @@ impl Tracker {
         }
     }
 
-    /// Records the notifications that are new in Alertmanager's notification `log` since the last poll. Returns lines
-    /// for the saved comparison that count the notified alerts which this node has not seen or does not track.
+    /// Records the notifications that are new in Alertmanager's notification `log` since the last poll. Some may be
+    /// about alerts that this node has not seen or does not track. Returns their counts, as lines for the saved
+    /// comparison.
     pub fn note_log(&mut self, log: Log, round: &Round<'_>) -> Vec<Line> {
         let before = self.log.take();
         let mut unseen = Vec::new();
@@ -272,8 +275,8 @@ impl Tracker {
         unseen
     }
 
-    /// Records Alertmanager's notification from its log `entry` in each tracked alert that it lists. `last` is the same
-    /// entry at the previous poll. Returns the hashes of the listed alerts whose current firing is not tracked.
+    /// Records that Alertmanager has notified the alerts in its notification log `entry`. `last` is the same entry at
+    /// the previous poll. Returns the hashes of the entry's alerts whose current firing this node does not track.
     fn note_entry(
         &mut self,
         key: &LogKey,
@@ -374,7 +377,8 @@ impl Tracker {
         }
     }
 
-    /// Whether all alerts in `sent` were already firing before the shadow started.
+    /// Whether all alerts in the notification `sent` were already firing before this node began to compare itself with
+    /// Alertmanager.
     pub fn are_old(&self, sent: &Notification) -> bool {
         sent.alerts.iter().all(|alert| self.firings.get(&AlertHash::of(&alert.labels)).is_some_and(|it| it.is_old))
     }
@@ -395,8 +399,8 @@ impl Tracker {
     }
 }
 
-/// Whether Alertmanager's log `entry`, which lists an alert as firing after `firing` ended, may be a delayed
-/// notification instead of a sign that the alert fired again.
+/// Whether Alertmanager's log `entry` may be just a delayed notification. The entry lists an alert as firing after its
+/// `firing` ended, which would otherwise mean that the alert has fired again.
 ///
 /// An Alertmanager sends a flush's content only after waiting for its peer position, so it may say "firing" after the
 /// end. That explains an entry only if it came soon, and if the polls (`watched`) cannot have missed another firing.

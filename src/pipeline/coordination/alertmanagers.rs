@@ -29,17 +29,18 @@ use crate::{
 const READ_LIMIT: Duration = Duration::from_secs(1);
 /// The timeout for fetching the Alertmanagers' state on behalf of a peer.
 const READ_FOR_PEER_LIMIT: Duration = Duration::from_millis(500);
-/// How long this node waits for the peer that fetches the Alertmanagers' state on its behalf.
+/// How long this node waits for a Carillon peer that it has asked to fetch the Alertmanagers' silences and notification
+/// log.
 const READER_LIMIT: Duration = Duration::from_millis(600);
-/// The maximum number of notification log keys for which this node remembers that an Alertmanager has notified them,
-/// and so lets the Alertmanagers send first. Beyond it, they send first only if one sent the last notification.
+/// Limits the set of notification log keys that Alertmanagers have notified, for which this node lets them send first.
+/// For a key that does not fit, they send first only if one of them sent its last notification.
 const THEIR_GROUPS_MAX: usize = 200_000;
 
 pub(super) struct Alertmanagers {
     membership: Arc<Membership>,
     nflog: Arc<Nflog>,
-    /// The notification log keys that an Alertmanager has notified since their group began to fire. For these, this
-    /// node lets all Alertmanagers send before it.
+    /// The keys (group and integration) for which an Alertmanager has sent a notification since the group began to
+    /// fire. For these keys, this node lets all Alertmanagers send first.
     their_groups: Mutex<BTreeSet<KeyId>>,
 }
 
@@ -54,8 +55,8 @@ impl Alertmanagers {
         self.view().map_or(Duration::ZERO, |view| delay(&view, roster, self.is_their_group(key)))
     }
 
-    /// Returns the extra wait that lets every Alertmanager send before this node, beyond the wait for those whose names
-    /// sort before this node's.
+    /// Returns how much longer this node has to wait if every Alertmanager is to send before it. Normally it waits only
+    /// for the Alertmanagers whose names sort before its own.
     pub fn delay_to_go_last(&self, roster: &Roster) -> Duration {
         let Some(view) = self.view() else { return Duration::ZERO };
         delay(&view, roster, true).saturating_sub(delay(&view, roster, false))

@@ -110,8 +110,9 @@ impl Answerer {
         rivals
     }
 
-    /// Answers the peer `from`, which asks for permission to notify. First forwards the conflicting requests to the
-    /// `rivals`, the nodes that already have this node's permission, because `from` may be unable to reach them.
+    /// Answers the peer `from`, which asks for permission to notify. `rivals` are the nodes to which this node has
+    /// already given permission for the same notifications. The requests are first forwarded to them, because `from`
+    /// may be unable to reach them.
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;

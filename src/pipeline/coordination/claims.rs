@@ -69,9 +69,9 @@ impl ClaimDriver {
         self.protocol.lock().peer_attempts(KeyId::of(key), log_count, &self.membership.roster(), self.clock.monotonic())
     }
 
-    /// Returns how long the notification for `key` has to wait for peers that have announced that they send it, or that
-    /// have an earlier position. `base` is when it became due, and `log_count` counts the notifications logged for
-    /// `key`.
+    /// Returns how long the notification for `key` has to wait for peers. It waits for peers at an earlier position,
+    /// and for peers that have announced that they are sending it. `base` is when it became due, and `log_count` is the
+    /// number of notifications logged for `key`.
     ///
     /// `delay` is the additional wait for Alertmanagers. As in Alertmanager, it applies only to the first attempt, and
     /// not to retries.
@@ -152,8 +152,9 @@ impl ClaimDriver {
 /// The methods that handle membership changes, and the peers' requests and announcements about who sends a
 /// notification.
 impl ClaimDriver {
-    /// Returns the nodes that already have this node's permission for the notification which the peer `from` wants to
-    /// send (`claim`). The request of `from` has to be forwarded to them before it is answered.
+    /// Returns the nodes that compete with the peer `from` for the notification that it asks to send (`claim`). These
+    /// are the nodes that already have this node's permission to send it. The request has to be forwarded to them
+    /// before it is answered.
     pub fn rivals(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Vec<Name> {
         self.protocol.lock().rivals(from, claim, log_count, roster, self.clock.monotonic())
     }
@@ -183,8 +184,8 @@ impl ClaimDriver {
         released
     }
 
-    /// Handles a new notification log entry for `key`. A node that had announced this notification, and that the entry
-    /// shows to have sent it, no longer counts as sending.
+    /// Handles a new notification log entry for `key`. If the entry shows that a node has finished a notification that
+    /// it had announced, that node no longer counts as sending.
     pub fn on_log_entry(&self, key: &LogKey) {
         let Some(entry) = self.nflog.peek(key) else { return };
         let now = self.clock.now();

@@ -92,8 +92,8 @@ async fn ask(membership: &Membership, records: &Records, ending: Vec<(u64, u64, 
     }
 }
 
-/// Fetches from `peer` the ended alerts that its `groups` still have and this node lacks, such as one whose "resolved"
-/// waits under a silence. The regular exchange of state carries only recently ended alerts.
+/// Fetches from `peer` the ended alerts that are still in its `groups` but unknown to this node. An example is an alert
+/// whose "resolved" is delayed by a silence. The regular exchange of state carries only recently ended alerts.
 pub(super) async fn fetch_undelivered_ends(
     membership: &Membership,
     records: &Records,

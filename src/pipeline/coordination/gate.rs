@@ -64,8 +64,8 @@ impl Gate {
         is_settled && closed_until <= Some(self.clock.monotonic())
     }
 
-    /// Returns until when a node that started without any state keeps searching for peers, which stale DNS answers may
-    /// hide. Returns `None` if the node started with state, or is not searching.
+    /// Returns the time until which this node keeps searching for peers after it started with no saved state. Stale DNS
+    /// answers may hide peers at first. Returns `None` if the node started with state, or is not searching.
     pub fn search_until(&self) -> Option<Instant> {
         if self.began_empty.get() == Some(&true) { self.membership.view()?.search_until } else { None }
     }

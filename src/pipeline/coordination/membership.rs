@@ -200,16 +200,16 @@ impl Membership {
     }
 }
 
-/// Returns how much longer a node waits to notify an alert that it got only from its peers, so that a node that got the
-/// post sends first. That is one `step`, the wait per position, for each of the `ready_peers`. A quarter more gives the
-/// last of them time to announce that it is sending.
+/// Returns the extra wait before a node notifies an alert that it learned of only from peers. The wait lets a node that
+/// got the alert from Prometheus send first. It is one `step` (the wait per peer position) for each of the
+/// `ready_peers`, plus a quarter so that the last of them can announce that it is sending.
 fn takeover(step: Duration, ready_peers: u32) -> Duration {
     step * ready_peers * 5 / 4
 }
 
-/// Returns how much sooner than its position allows this node notifies a new alert that was posted to it. `step` is the
-/// usual wait per position. Each of the `nodes_between` the first node and this one then costs only a sixteenth of it,
-/// so the nodes follow each other closely and still keep their order.
+/// Returns by how much this node shortens its peer-position wait for a new alert that was posted to it. `nodes_between`
+/// counts the nodes between the first node and this one. For each of them it waits only a sixteenth of the usual
+/// `step`, so the nodes follow each other closely and keep their order.
 fn head_start(step: Duration, nodes_between: u32) -> Duration {
     step * nodes_between * 15 / 16
 }

@@ -17,8 +17,8 @@ use crate::{
 
 /// The version byte at the start of every payload. Raise it when an old node could misunderstand a new one.
 const VERSION: u8 = 1;
-/// The maximum number of alerts that a request for permission to notify lists one by one. A larger group is sent as a
-/// digest.
+/// The maximum number of alerts that a request for permission to notify lists one by one. For a larger group, the
+/// request carries a digest of the alerts instead.
 const LISTED_MAX: usize = 16;
 
 /// A request from one node to another.
@@ -28,8 +28,8 @@ pub(super) enum PeerRequest {
     /// Asks for newer copies of alerts that are about to expire. Each is given as (fingerprint, count of firings,
     /// `endsAt` in Unix milliseconds).
     Expiring(Vec<(u64, u64, i64)>),
-    /// The named node's requests for permission to notify. A third node forwards them, because it has already allowed
-    /// the recipient to send the same notifications.
+    /// Requests for permission to notify that the named node sent to a third node. The third node forwards them here,
+    /// because it has already given the recipient permission for the same notifications.
     Forwarded(String, Asks),
     /// An encoded query of the recipient's decision log, which records why notifications were or were not sent.
     Decisions(Blob),
@@ -40,8 +40,8 @@ pub(super) enum PeerRequest {
     /// Asks the recipient to fetch the Alertmanagers' silences and notification log on the sender's behalf. [`Asks`]
     /// only names the notifications of interest here, and requests no permission to send them.
     ReadAlertmanagers(ReadReason, Asks),
-    /// Asks for the flush times of the recipient's groups. It answers only if the content of its configuration has this
-    /// hash.
+    /// Asks for the flush times of the recipient's groups. The number is the hash of the sender's configuration, and
+    /// the recipient answers only if its own configuration has the same hash.
     Groups(u64),
 }
 
@@ -110,8 +110,8 @@ pub(super) struct Answer {
     /// The answering node's claim, if it has announced that it is itself about to send this notification, or is sending
     /// it.
     pub own: Option<Claim>,
-    /// The claims with which third nodes have told the answering node that they are about to send this notification, or
-    /// are sending it.
+    /// What the answering node has heard from third nodes: their claims (announcements) that they are about to send
+    /// this notification, or are sending it.
     pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
@@ -158,8 +158,8 @@ impl AlertSummaries {
         }
     }
 
-    /// Returns a predicate that selects the alerts which the asking node lacks, or may have in an older state. `mine`
-    /// has the summaries of this node's alerts in the group.
+    /// Returns a predicate that selects the alerts to send to a peer: those that the peer lacks, or may have in an
+    /// older state. `self` summarises the peer's alerts in one group, and `mine` summarises this node's.
     pub fn lacking<'a>(&'a self, mine: &'a [AlertSummary]) -> Box<dyn Fn(&AlertSummary) -> bool + 'a> {
         match self {
             AlertSummaries::Listed(list) => {

@@ -85,7 +85,8 @@ pub use self::{
 
 /// The dependencies of a [`Coordinator`].
 pub struct CoordinatorParts {
-    /// The clock that the rest of the node uses. It includes `correction`, the offset to the time that most peers show.
+    /// The clock that the whole node uses. Its time already includes the field `correction`, an offset that brings it
+    /// in line with most peers' clocks.
     pub clock: Clock,
     pub correction: Correction,
     pub metrics: Arc<Metrics>,

@@ -16,7 +16,7 @@ use crate::{
 
 /// The timeout for the peers' answers. It is short, because a user is waiting for the page.
 const ANSWER_LIMIT: Duration = Duration::from_secs(1);
-/// The maximum number of members that are read from one answer.
+/// The maximum number of cluster members that are read from a peer's report of which members it can reach.
 const MEMBERS_MAX: usize = 1_024;
 
 /// One node's report of which other members it can reach, and of which configuration it runs.
@@ -49,8 +49,8 @@ struct ReachabilityMessage {
     sees: Vec<SeenMessage>,
     #[prost(fixed64, optional, tag = "2")]
     config_hash: Option<u64>,
-    /// The hash of the configuration's content. Older releases omit it, and send only `config_hash`, the hash of the
-    /// text.
+    /// The hash of the node's configuration by content, as opposed to `config_hash`, which hashes the file's text.
+    /// Older releases send only `config_hash`.
     #[prost(fixed64, optional, tag = "3")]
     content_hash: Option<u64>,
 }

@@ -222,8 +222,8 @@ impl Records {
         sent.map_while(|(_, entry)| budget.fit(self.share(entry))).collect()
     }
 
-    /// Returns this node's copies of the alerts that matter to `ask`, a peer's request for permission to notify a
-    /// group. They are the alerts in the same group here, and any others that `ask` lists.
+    /// Returns this node's copies of the alerts in the group that a peer asks permission to notify (`ask`). Also
+    /// returns any alerts that the request lists, but that are not in that group here.
     fn entries_for(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let group = Fingerprint(ask.group);
         let route = usize::try_from(ask.route).unwrap_or(usize::MAX);

@@ -92,13 +92,14 @@ impl SavedPeers {
         }
     }
 
-    /// Returns the names of the peers from before the restart while none of them has been reached, and otherwise
-    /// nothing.
+    /// Returns the names of the peers that this node had before its restart. The list is empty once any of them has
+    /// been reached, or [`GONE_AFTER`] has passed.
     pub fn missing(&self, now: Instant) -> Vec<Arc<str>> {
         if self.are_missing(now) { self.missing.iter().map(|name| name.as_str().into()).collect() } else { Vec::new() }
     }
 
-    /// Whether this node had peers before the restart and has reached none since.
+    /// Whether this node had peers before the restart and has reached none since. It is `false` again once
+    /// [`GONE_AFTER`] has passed.
     pub fn are_missing(&self, now: Instant) -> bool {
         !self.missing.is_empty() && now.saturating_duration_since(self.since) < GONE_AFTER
     }

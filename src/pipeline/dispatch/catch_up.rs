@@ -20,8 +20,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// The maximum number of groups plus ended alerts that are sent to a peer which copies this node's flush times after a
-/// start or a pause. For groups that do not fit, the peer keeps its own flush times.
+/// Limits the size of the answer to a peer that copies this node's flush times after a start or a pause. Each group and
+/// each ended alert counts as one item. For groups that do not fit, the peer keeps its own flush times.
 const SHARED_MAX: usize = 50_000;
 
 pub(super) struct CatchUp {
@@ -31,7 +31,8 @@ pub(super) struct CatchUp {
     placer: Arc<Placer>,
     groups: Arc<Groups>,
     deliveries: Arc<Deliveries>,
-    /// When this node last began to copy its peers' flush times. It is set only once the copying has finished.
+    /// The start time of the last completed copying of the peers' flush times, which a node does after a start or a
+    /// pause.
     last_run_at: Mutex<Option<Instant>>,
 }
 

@@ -1,4 +1,5 @@
-//! Runs one flush of a group: the stages find which notifications are due, and `delivery` takes them over.
+//! Runs one flush of a group: applies the mute and dedup stages to find which notifications must be sent, and hands
+//! those to the `delivery` module.
 
 use std::sync::Arc;
 

@@ -238,7 +238,7 @@ impl Dispatcher {
         !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
     }
 
-    /// Returns those of the notification log's `keys` that belong to no current group. Returns an empty set before
+    /// Returns the `keys` of the notification log whose group no longer exists. Returns an empty set before
     /// [`Dispatcher::start`], because the groups are not known yet.
     #[must_use]
     pub fn unused_keys(&self, mut keys: HashSet<LogKey>) -> HashSet<LogKey> {
@@ -283,8 +283,9 @@ impl Dispatcher {
         self.0.catch_up.shared()
     }
 
-    /// Puts resolved alerts back into their groups if a peer's log entry, `logged`, has them as firing, so that their
-    /// resolution is notified. Only explicitly resolved alerts count. `current` looks an alert up in the store.
+    /// Handles a peer's notification log entry, `logged`, that lists alerts as firing which a sender has already
+    /// resolved here. Puts those alerts back into their groups, so that their resolution is notified. `current` looks
+    /// an alert up in the store.
     pub fn reopen(&self, key: &LogKey, logged: &LogEntry, current: impl Fn(Fingerprint) -> Option<Arc<Entry>>) {
         // An integration without `send_resolved` only needs the end recorded in its log entry.
         let takes_ends = LazyCell::new(|| blocking::read(&self.0.epoch).sends_resolved(key));
@@ -359,7 +360,8 @@ impl Dispatcher {
         self.0.change_count.load(Ordering::Relaxed)
     }
 
-    /// Returns the deliveries whose last attempt on this node has failed, and those that are queued behind them.
+    /// Returns the notifications whose last delivery attempt on this node has failed, and the notifications that are
+    /// queued behind a failing one.
     #[must_use]
     pub fn failing_deliveries(&self) -> Vec<(LogKey, DeliveryStatus)> {
         self.0.deliveries.failing()

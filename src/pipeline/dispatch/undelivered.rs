@@ -48,8 +48,8 @@ pub(crate) enum UndeliveredStatus {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AlarmTimers {
     pub group_wait: Duration,
-    /// The route's `group_interval` if a new `NotificationUndelivered` alert would join an existing group, or `None` if
-    /// it would create one. It is zero if the existing group will be gone within `group_wait`.
+    /// How long a new `NotificationUndelivered` alert may wait if it joins an existing group: the route's
+    /// `group_interval`, or zero if that group will be gone within `group_wait`. `None` if there is no group to join.
     pub joins_interval: Option<Duration>,
 }
 
@@ -138,8 +138,9 @@ impl UndeliveredLookup<'_> {
         stages.mute(labels.fingerprint(), labels)
     }
 
-    /// Returns the timing with which a `NotificationUndelivered` alert with the labels `alarm` would be sent. Of the
-    /// routes for that alert that match, the one with the shortest `group_wait` counts. Returns `None` if none matches.
+    /// Returns the `group_wait` and `group_interval` that would delay a `NotificationUndelivered` alert with the labels
+    /// `alarm`. If several routes for that alert match, the one with the shortest `group_wait` is used. Returns `None`
+    /// if none matches.
     pub fn timers(&self, alarm: &Labels) -> Option<AlarmTimers> {
         let first = self.fallbacks(alarm).min_by_key(|one| one.route.group_wait)?;
         let group_wait = first.route.group_wait;
@@ -153,8 +154,8 @@ impl UndeliveredLookup<'_> {
         Some(AlarmTimers { group_wait, joins_interval: self.group(first, alarm).map(interval) })
     }
 
-    /// Whether the `NotificationUndelivered` alert `alarm` has done its job. That is so if it is muted, or if one of
-    /// its routes has delivered it and the `group_wait` of all its other routes has passed.
+    /// Whether the `NotificationUndelivered` alert `alarm` needs no more time to reach its receivers. That is so if it
+    /// is muted. It is also so once one route has delivered it, and `group_wait` has passed on all its other routes.
     pub fn is_reported(&self, alarm: &Alert) -> bool {
         let hash = AlertHash::of(&alarm.labels);
         let has_it = |route: &RouteInfo| {

@@ -20,9 +20,9 @@ impl Finished {
         self.0.lock().insert(hash, fingerprint);
     }
 
-    /// Returns the resolved alerts that have left their groups, but that the receiver may still believe to be firing,
-    /// according to the notification log's `entry`. The flag is `true` if `entry` already records that the alert was
-    /// explicitly resolved after that notification.
+    /// Finds the resolved alerts that have left their groups, although the receiver may still believe that they fire.
+    /// The notification log's `entry` shows what the receiver was told. Each fingerprint comes with `true` if `entry`
+    /// already records that a sender resolved the alert afterwards.
     pub fn open_in(&self, entry: &LogEntry) -> Vec<(Fingerprint, bool)> {
         let finished = self.0.lock();
         entry

@@ -51,8 +51,9 @@ pub(crate) struct GroupState {
     pub pending: Vec<Pending>,
     /// The number of times that the group was flushed.
     pub flushes: u64,
-    /// The counters with which the decision log (the history of why notifications were or were not sent) folds repeats
-    /// into one entry. The first is for the whole group, followed by one for each integration.
+    /// Counters of repeated decisions, so that the decision log (the history of why notifications were or were not
+    /// sent) needs only one entry for a series of them. Index 0 is for the whole group, and each integration has one
+    /// after it.
     pub runs: Vec<Run>,
     /// Whether the group was removed from `Groups`. A caller that finds this set must look the group up again.
     pub removed: bool,
@@ -62,22 +63,23 @@ pub(crate) struct GroupState {
 pub(crate) struct Pending {
     pub key: LogKey,
     pub undelivered: UndeliveredFirings,
-    /// Whether the next attempt sends a shorter message, because the receiver has refused the full one with a new
-    /// firing alert. It leaves out resolved alerts, and alerts restored from disk that nobody has confirmed since.
+    /// Whether the next attempt sends a shorter message, because the receiver refused a full message that had a new
+    /// firing alert. The shorter one omits resolved alerts, and alerts known only from disk since a restart.
     pub is_shortened: bool,
-    /// Whether an alert that the last flush wanted to notify has been muted since, as the last delivery attempt found.
+    /// Whether an alert was muted after the last flush had decided to notify it. The last delivery attempt is what
+    /// found this out.
     pub is_suspended: bool,
     /// Whether the receiver has also refused the simplified forms of the message, such as plain text, since the last
     /// flush.
     pub has_tried_forms: bool,
     /// How often the mail server has refused this node's login since the last flush.
     pub refused_logins: u32,
-    /// The last flush (by [`GroupState::flushes`]) that was granted an extra delivery attempt, because its delivered
-    /// message lacked some resolved alerts. It limits each flush to one such attempt.
+    /// The number of the last flush ([`GroupState::flushes`]) that got a follow-up attempt. A follow-up sends the
+    /// resolved alerts that the delivered message left out. Each flush gets at most one.
     pub followed_up: u64,
-    /// Whether Alertmanager would already have deleted the group, judging by this integration alone. That is so if the
-    /// receiver awaits no "resolved", and the last flush found no firing alert except unconfirmed ones restored from
-    /// disk.
+    /// Whether Alertmanager would already have deleted the group, if this were its only integration. Two things must
+    /// hold: the receiver awaits no "resolved", and the last flush found no firing alert. Alerts known only from disk
+    /// since a restart do not count as firing.
     pub outlives_group: bool,
 }
 
@@ -123,8 +125,8 @@ impl GroupState {
         self.schedule.last_flush(self.route.shares_name)
     }
 
-    /// Whether Alertmanager would have deleted the group by now, judging by at least one of its integrations. The next
-    /// alert then waits for `group_wait` instead of `group_interval`.
+    /// Whether the group is finished for at least one of its integrations, so that Alertmanager would have deleted it
+    /// by now. The group's next alert then waits for `group_wait` instead of `group_interval`.
     ///
     /// One integration is enough, because another one's undelivered notification must not delay a new alert.
     pub fn is_dormant(&mut self) -> bool {

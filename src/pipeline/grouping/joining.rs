@@ -32,8 +32,8 @@ pub(super) enum Trigger {
     Start,
     /// The alert is resolved here, but a peer has notified it as firing.
     Reopened,
-    /// This node is copying a peer's groups after a start or a pause. The peer's group still has this alert, which is
-    /// resolved or was resolved earlier.
+    /// The resolved (or formerly resolved) alert is still in a peer's group. This node is copying that peer's groups,
+    /// as it does after a start or a pause.
     Adopted,
     /// The configuration was reloaded. `was_grouped` says whether the alert was in a group that the reload has removed.
     Reload { was_grouped: bool },
@@ -49,8 +49,8 @@ enum JoinedAs {
     /// The alert was restored from disk, and this update is the first from a sender or a peer since then. It may be
     /// firing or resolved.
     Confirmed,
-    /// The alert is resolved, and would create a new group in Alertmanager. Either the group does not exist, or a
-    /// restarted Alertmanager would have lost it.
+    /// The alert is already resolved, and Alertmanager would create a new group for it. That is the case if the group
+    /// does not exist here, or exists only because this node restored it from disk.
     OpeningEnd,
     /// The alert is already resolved when it joins, and does not count as the start of a new group.
     End,
@@ -143,9 +143,9 @@ impl Joining<'_> {
         onset.first_tick(self.route.route.group_wait, self.now)
     }
 
-    /// Returns when an alert restored from disk should first have been flushed, counted from its post before the
-    /// restart. Returns `None` unless a sender or a peer has just confirmed that it fires, and it is neither muted nor
-    /// notified.
+    /// Returns when a restored alert was due for its first flush, counting `group_wait` from its post before this node
+    /// restarted. Returns `None` unless a sender or a peer has just confirmed that the alert fires. Also returns `None`
+    /// if the alert is muted or already notified.
     pub fn tick_before_restart(&self, joined: &Joined) -> Option<Time> {
         let is_confirmed_firing = joined.kind == JoinedAs::Confirmed && self.fires();
         if !is_confirmed_firing || joined.was_muted || self.is_notified_as_firing(&joined.snapshot) {
@@ -186,8 +186,9 @@ impl Joining<'_> {
         }
     }
 
-    /// Adds the alert `new`, which the group does not have yet. Returns the state `kind` in which it joins, changed to
-    /// `OpeningEnd` if a resolved alert starts the group. Returns `None` if the group has no use for a resolved alert.
+    /// Adds the alert `new`, which the group does not have yet. Normally returns `kind`, the state in which the alert
+    /// joins. Returns `OpeningEnd` instead if a resolved alert starts the group, and `None` if a resolved alert is not
+    /// needed and was not added.
     fn add(&self, state: &mut GroupState, mut new: Member, mut kind: JoinedAs) -> Option<JoinedAs> {
         if kind == JoinedAs::End {
             let follows_restart = self.is_posted() && is_left_from_restart(state);
@@ -280,8 +281,9 @@ impl Joining<'_> {
         }
     }
 
-    /// Returns the notification log's entry of the first integration that has notified the alert `end` as firing, and
-    /// has yet to send or log its resolution. Returns `None` if there is no such integration.
+    /// Looks for an integration that has notified the alert `end` as firing, and has yet to send or log its resolution.
+    /// Returns that integration's entry in the notification log. If there are several, the first in the receiver
+    /// counts.
     fn log_that_awaits(&self, end: &AlertSnapshot) -> Option<Arc<LogEntry>> {
         self.logs().zip(self.route.integrations.iter()).find_map(|(log, integration)| {
             let log = log?;
@@ -309,8 +311,8 @@ impl Joining<'_> {
         logs.iter().all(|log| self.last_tick_of(log) < ended_at)
     }
 
-    /// Returns the group's latest regular flush time up to now, counting in `group_interval`s from the flush of the
-    /// last notification in `log`.
+    /// Returns when the group's most recent regular flush was due. Regular flushes come every `group_interval`,
+    /// starting from the flush that sent the last notification in `log`.
     fn last_tick_of(&self, log: &LogEntry) -> Time {
         grid::last_until(log.due_at, self.now, self.route.route.group_interval)
     }

@@ -53,10 +53,10 @@ pub(crate) struct Member {
     pub state: AlertState,
     /// Whether the last flush found the alert inhibited, silenced or muted by a time interval.
     pub muted: bool,
-    /// When a flush last found the alert over, or `None` if no flush has.
+    /// When a flush last found that the alert had ended, or `None` if no flush has.
     seen_over: Option<Time>,
-    /// The `Epoch::number` of the configuration that last routed the alert to this group. A reload removes the members
-    /// that still have an older number.
+    /// The number of the configuration (`Epoch::number`, which rises with each reload) that last routed the alert to
+    /// this group. After a reload has routed all alerts again, those with an older number leave the group.
     pub routed_in_epoch: u64,
 }
 
@@ -92,17 +92,18 @@ impl Member {
         AlertSnapshot { seen_over: self.seen_over, ..AlertSnapshot::in_phase(&alert, self.hash, phase) }
     }
 
-    /// Returns when the group needs an extra flush because this alert's `phase` changes without a post, or `None` if it
-    /// does not. That time is the end of the grace period, in which senders can repost alerts after this node was down.
+    /// Returns when the group needs an extra flush for this alert, or `None` if it needs none. After this node was
+    /// down, senders get a grace period to post their alerts again. The flush is at the end of that period, if the
+    /// alert's state (`phase`) will change then.
     #[inline]
     pub fn waits_until(&self, phase: Phase) -> Option<Time> {
         let changes = phase == Phase::InGrace || (phase == Phase::Unconfirmed && self.entry.lock().outlasts_restart());
         if changes { self.entry.grace_until() } else { None }
     }
 
-    /// Describes the alert's end for a peer that copies this node's groups after a start or a pause: when a flush last
-    /// saw it, and whether the alert still keeps its group alive. Returns `None` if the alert fires and no flush saw an
-    /// end.
+    /// Returns what a peer needs to know about this alert's end when it copies this node's groups: when a flush last
+    /// found the alert ended, and whether it still keeps the group alive. Returns `None` if the alert fires and no
+    /// flush has found it ended.
     pub fn to_peer_end(&self, now: Time) -> Option<PeerEnd> {
         if self.seen_over.is_none() && !self.entry.resolved_at(now) {
             return None;
@@ -111,8 +112,8 @@ impl Member {
         Some(PeerEnd { alert: self.entry.fingerprint().0, is_idle: self.role == Role::Idle, seen_over: self.seen_over })
     }
 
-    /// Copies from a peer's group (`theirs`) when a flush saw this alert end, and whether it still keeps the group
-    /// alive.
+    /// Takes over a peer's view (`theirs`) of this ended alert: when a flush last found it ended, and whether it still
+    /// keeps its group from being deleted.
     ///
     /// A resolution that this node restored from disk then counts as confirmed, because the peer would have received
     /// any later firing.
@@ -145,7 +146,8 @@ impl Member {
         self.entry.source() == Source::Disk && !alert.is_event() && !alert.timeout && !alert.explicit
     }
 
-    /// Whether a flush has seen the end of the firing in `snapshot`, as opposed to the end of an earlier firing.
+    /// Whether a flush has found the alert in `snapshot` ended since it last began to fire. An alert can fire several
+    /// times, and the end of an earlier firing does not count.
     fn has_seen_end(&self, snapshot: &AlertSnapshot) -> bool {
         self.seen_over >= Some(snapshot.ends_at.max(snapshot.accepted_at))
     }
@@ -192,8 +194,8 @@ pub(crate) struct Members {
     index: Option<Box<Positions>>,
     /// Whether members were added since the last sort.
     unsorted: bool,
-    /// The index of the alert that [`Members::has_active`] last found to keep the group alive. The next search tries it
-    /// first.
+    /// A search hint for [`Members::has_active`]: the index of the alert that it found last time. The next search tries
+    /// that alert first.
     active_at: usize,
 }
 
@@ -223,9 +225,9 @@ impl Members {
         self.list.get_mut(position)
     }
 
-    /// Whether the group has an alert that Alertmanager's group would have too. Unconfirmed alerts restored from disk
-    /// do not count, nor do ended ones that Alertmanager would have dropped. It must be fast: each alert of a storm
-    /// calls it.
+    /// Whether the group has any alert that would also keep it alive in Alertmanager. Alerts known only from disk since
+    /// a restart do not count, nor do ended alerts that Alertmanager would have dropped. This is called for every
+    /// arriving alert, so it must be fast.
     pub fn has_active(&mut self) -> bool {
         let is_active = |member: &Member| member.role != Role::Idle && !member.only_on_disk;
         if self.list.get(self.active_at).is_some_and(is_active) {

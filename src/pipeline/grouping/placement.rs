@@ -311,8 +311,9 @@ impl Placer {
     }
 }
 
-/// Whether `member` is an explicitly resolved alert that its group no longer has to notify. No entry in `logs` may list
-/// it as firing. Also, it must have ended before the flush at `flushed_at`, or be a leftover that came from a peer.
+/// Whether a group can drop `member`, an alert that its sender has resolved, without notifying it. No notification log
+/// entry in `logs` may list the alert as firing. It must also have ended before the flush at `flushed_at`, or have come
+/// from a peer and no longer keep the group alive.
 fn is_past_end(member: &Member, flushed_at: Option<Time>, logs: &[Arc<LogEntry>]) -> bool {
     let Some(end) = explicit_end(&member.entry) else {
         return false;

@@ -28,8 +28,8 @@ pub struct Schedule {
     next: Time,
     /// One of the group's regular flush times. All others lie a whole number of `group_interval`s from it.
     anchor: Time,
-    /// The regular flush time that the last flush belongs to. It differs from `flushed_at` after an extra flush, which
-    /// a reload or the end of a grace period adds between two regular ones.
+    /// The scheduled time of the last regular flush. It differs from `flushed_at` if an extra flush has run since, for
+    /// example because of a reload.
     last_tick: Time,
     /// The time before which logged notifications belong to an earlier group with the same key. It is set at a reload,
     /// and when the group begins again with `group_wait`. `None` means that any notification may be this group's.
@@ -46,8 +46,8 @@ pub enum Arrival {
     Opens,
     /// The alert is the first of a group that a reload has created.
     OpensAtReload,
-    /// The alert is resolved, and recreates its deleted group so that the resolution is sent. A peer has notified it as
-    /// firing, in the flush at `last_tick`.
+    /// The alert is resolved and its group was deleted here, but a peer has notified it as firing in the flush at
+    /// `last_tick`. The group is created again to send the resolution.
     Reopens { last_tick: Time },
     /// Alertmanager would have deleted the group, and would create a new one for this alert.
     StartsOver {
@@ -114,8 +114,8 @@ impl Schedule {
         Flush { tick: self.last_tick, since: self.since, shares_entry }
     }
 
-    /// Whether an alert belongs to the group's very first alerts: by its `onset`, some node had already accepted it
-    /// when this node created the group.
+    /// Whether an alert is one of the group's very first: some node had already accepted it when this node created the
+    /// group. `onset` has the time of that acceptance.
     pub fn began_with(&self, onset: Onset) -> bool {
         onset.accepted_at <= self.began_at
     }
@@ -151,8 +151,9 @@ impl Schedule {
         }
     }
 
-    /// Adds a flush for an alert that was restored from disk, should have been flushed at `tick`, and is now confirmed
-    /// by a sender or a peer. It thus does not wait a second time for `group_wait`, or for a flush lost in the restart.
+    /// Adds an extra flush when a sender or a peer confirms an alert that was restored from disk. `tick` is when the
+    /// alert was originally due to be flushed. The restart thus does not make it wait for `group_wait` a second time,
+    /// or for a flush that was lost.
     ///
     /// The flush is at least [`SAME_FLUSH`] away, so that the other alerts of the same post can join first.
     pub fn disk_alert_confirmed(&mut self, tick: Time, now: Time) {
@@ -188,9 +189,9 @@ impl Schedule {
         last_until(tick, self.last_flush_or_start(), interval) != self.last_tick
     }
 
-    /// Aligns the group's flush times with a peer that has sent a notification from its flush at `tick`. `is_first`
-    /// says whether the current flush is the group's first. Returns `false` if it has to be skipped in favour of the
-    /// next one.
+    /// Aligns the group's flush times with those of a peer, which sent a notification from its flush at `tick`.
+    /// `is_first` says whether the current flush is the group's first. Returns `false` if the current flush has to be
+    /// skipped in favour of the next one.
     pub fn peer_sent(&mut self, tick: Time, interval: Duration, is_first: bool) -> bool {
         self.move_grid(tick, interval);
         let is_about_to_come = self.next - self.last_flush_or_start() < SAME_FLUSH.min(delta(interval / 2));

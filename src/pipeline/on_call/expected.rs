@@ -18,8 +18,8 @@ use crate::{
     state::alert_store::Alerts,
 };
 
-/// The text that the summary of every `ExpectedAlertMissing` raised by Carillon contains. It tells those from ones that
-/// a user has posted.
+/// A phrase in the summary of every `ExpectedAlertMissing` alert that Carillon raises. An alert of that name without
+/// the phrase was posted by a user.
 const NOT_RECEIVED: &str = "has not been received since";
 
 /// The state of an alert that must keep arriving, such as `Watchdog`, from one sender. It is used for display.
@@ -38,7 +38,7 @@ pub enum ExpectedState {
     Received { at: Time },
     /// The alert has not been firing since `since`.
     Missing { since: Time },
-    /// This node knows no alert of this name, so it cannot raise `ExpectedAlertMissing` for it.
+    /// No alert with the expected name has been received, so `ExpectedAlertMissing` cannot be raised for it.
     NeverReceived,
 }
 
@@ -68,8 +68,8 @@ pub fn expected_alerts(config: &Config, alerts: &Alerts, now: Time) -> Vec<Expec
 pub(super) struct Heartbeat {
     /// The labels of the `ExpectedAlertMissing` alert.
     labels: Labels,
-    /// The stored alerts whose absence this `ExpectedAlertMissing` would report. There are several if they differ only
-    /// in labels that it overwrites, such as `severity`.
+    /// The stored heartbeat alerts, such as `Watchdog`, whose absence one `ExpectedAlertMissing` alert would report.
+    /// There are several if they differ only in labels that `ExpectedAlertMissing` replaces, such as `severity`.
     pub sources: Vec<SourceAlert>,
     pub alarm: Option<Alert>,
 }
@@ -188,8 +188,8 @@ impl Heartbeat {
 }
 
 impl SourceAlert {
-    /// Whether the alert's `endsAt` is more than [`GRACE_MAX`] away, which is the longest time that senders get to post
-    /// again after this node was down. It is `false` for an explicitly resolved alert.
+    /// Whether the alert's `endsAt` is more than [`GRACE_MAX`] in the future. `GRACE_MAX` is the longest time that
+    /// senders get to post again after this node was down. Returns `false` if a sender has resolved the alert.
     pub fn outlasts_grace(&self, now: Time) -> bool {
         !self.alert.explicit && end(&self.alert) - now > GRACE_MAX
     }
@@ -200,8 +200,8 @@ impl SourceAlert {
         self.alert.updated_at.min(end(&self.alert))
     }
 
-    /// Whether the expected alert has fired again since `alarm`, its now resolved `ExpectedAlertMissing`, was raised.
-    /// If so, its present absence has to be reported anew.
+    /// Whether the expected alert has fired again since it was last reported as missing. `alarm` is that report, an
+    /// `ExpectedAlertMissing` alert that is now resolved. If so, a new absence needs a new report.
     fn has_fired_since(&self, alarm: &Alert) -> bool {
         self.last_post() > alarm.newest_start() || end(&self.alert) > end(alarm)
     }

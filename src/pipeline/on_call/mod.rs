@@ -55,7 +55,8 @@ pub struct SweeperParts {
     pub intake: Intake,
     pub peer: Peer,
     pub external_url: Arc<str>,
-    /// Whether the node runs as a shadow. A shadow delivers nothing, so it reports nothing as undelivered.
+    /// Whether the node runs with `--shadow.of`, and so only compares its decisions with an Alertmanager's. It then
+    /// delivers nothing, and reports nothing as undelivered.
     pub is_shadow: bool,
     /// The value of `--data.retention`, which is also the longest time for which `ExpectedAlertMissing` fires.
     pub retention: Duration,
@@ -83,8 +84,8 @@ struct BetweenSweeps {
     released: FingerprintMap<Option<Time>>,
     /// The `endsAt` with which each expected alert was last written to disk.
     saved: FingerprintMap<Option<Time>>,
-    /// The heartbeat alerts, such as `Watchdog`, that expired while no route expected them, each with its `endsAt`.
-    /// They must not raise `ExpectedAlertMissing` if a route expects them later.
+    /// The heartbeat alerts, such as `Watchdog`, that expired while no route was configured to report their absence.
+    /// Each has its `endsAt`. If such a route is added later, these old alerts must not raise `ExpectedAlertMissing`.
     retired: FingerprintMap<Option<Time>>,
 }
 
@@ -135,9 +136,9 @@ impl Sweeper {
             && state.released.get(&entry.fingerprint()) != Some(&entry.lock().ends_at)
     }
 
-    /// Prevents long-expired heartbeat alerts, such as `Watchdog`, from raising `ExpectedAlertMissing` if a route for
-    /// that is added later. Those that a route already expects are left alone. Once a route expects the others, they
-    /// are also deleted from the disk, so that they raise nothing after a restart either.
+    /// Marks expired heartbeat alerts, such as `Watchdog`, whose absence no route is configured to report. If such a
+    /// route is added later, the marked alerts do not raise `ExpectedAlertMissing`. They are then also deleted from the
+    /// disk, so that they raise nothing after a restart either.
     ///
     /// The caller passes the `heartbeats` that are kept only for display on the web UI's wall screen.
     pub fn retire(&self, heartbeats: &[Arc<Entry>], now: Time) {
@@ -278,9 +279,9 @@ impl BetweenSweeps {
         unsaved
     }
 
-    /// Allows garbage collection of the resolved alerts in `heartbeat`: an expected alert and its
-    /// `ExpectedAlertMissing`. The latter has to be kept for longer than the resolved expected alert, which would
-    /// otherwise raise it again.
+    /// Allows garbage collection of the resolved alerts in `heartbeat`. That is a pair of an alert that must keep
+    /// arriving, such as `Watchdog`, and its `ExpectedAlertMissing`. The `ExpectedAlertMissing` is kept longer, because
+    /// a resolved `Watchdog` on its own would raise it again.
     fn release(&mut self, heartbeat: &Heartbeat, now: Time) {
         let sources = || heartbeat.sources.iter().map(|source| &source.alert);
         let alarm = heartbeat.alarm.iter().filter(|alarm| {

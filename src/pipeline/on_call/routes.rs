@@ -17,7 +17,8 @@ pub const MISSING_ALERT: &str = "ExpectedAlertMissing";
 pub const EXPECTED_LABEL: &str = "expected";
 const SEVERITY: &str = "critical";
 
-/// A mistake in a route for `ExpectedAlertMissing`, because of which the route watches no alert.
+/// A mistake in the matchers of a route for `ExpectedAlertMissing`. With it, the route does not name any alert whose
+/// absence is to be reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RouteFault {
     #[error("this route for {MISSING_ALERT} lists no names: nothing is expected by it")]
@@ -43,7 +44,8 @@ impl RouteFault {
     }
 }
 
-/// The expected alert names, each with the matchers of the routes that list it.
+/// The names of the alerts that must keep arriving, such as `Watchdog`. Each name maps to the matchers of the
+/// `ExpectedAlertMissing` routes that list it.
 #[derive(Debug, Default)]
 pub struct Expectations(BTreeMap<String, Vec<Matchers>>);
 
@@ -87,8 +89,8 @@ impl Expectations {
     }
 }
 
-/// Returns the alert names that the matchers of `route` declare as expected. The list is empty unless it is a route for
-/// `ExpectedAlertMissing`.
+/// Returns the names of the alerts, such as `Watchdog`, whose absence `route` is configured to report. The list is
+/// empty unless `route` is a route for `ExpectedAlertMissing`.
 fn names(route: &Route) -> Result<Vec<&str>, RouteFault> {
     let on = |label: &'static str| route.matchers.iter().filter(move |matcher| matcher.name() == label);
     if !on("alertname").any(|matcher| matcher.op() == MatchOp::Equal && matcher.value() == MISSING_ALERT) {

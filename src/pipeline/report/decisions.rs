@@ -46,8 +46,8 @@ const FAILURES_LISTED: u32 = 10;
 /// belongs to that flush.
 const CLOCK_TOLERANCE: TimeDelta = TimeDelta::seconds(1);
 
-/// An alert counts as part of a log entry's last notification if the time at which it was notified is less than this
-/// before the entry's own time.
+/// The tolerance for deciding which alerts of a notification log entry were in its last notification. An alert was, if
+/// its own notification time is less than this before the entry's time.
 const ONE_NOTIFICATION: TimeDelta = TimeDelta::milliseconds(1);
 
 pub(super) struct DecisionWriter {
@@ -465,8 +465,9 @@ fn with_cut(mut decision: Box<Decision>, outcome: &attempt::Outcome) -> Box<Deci
     decision
 }
 
-/// Returns the start to show for `alert`. A post with only `endsAt` gets that as its start, so a start that lies after
-/// the last post is replaced by the time of acceptance.
+/// Returns the start time that the decision log shows for `alert`. That is `startsAt`, unless it is later than the
+/// alert's last post, as happens when a sender gives only `endsAt`. Then it is the time at which the alert was
+/// accepted.
 fn shown_start(alert: &crate::alert::Alert) -> Time {
     if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }
 }
@@ -553,8 +554,8 @@ fn decision(
     decision
 }
 
-/// Returns the group's description for the decision log. It is cached in the group, and built again after a reload has
-/// replaced the route's id.
+/// Returns the group's key, labels and route as the decision log stores them. The result is cached in the group, and
+/// built again if a reload has changed the route's id.
 fn named(group: &Group, route: &RouteInfo) -> Arc<Named> {
     let mut named = group.named.lock();
     match &*named {

@@ -24,11 +24,11 @@ const TRIALS_MAX: usize = 64;
 #[derive(Debug)]
 pub struct Mismatch {
     pub receiver: Arc<str>,
-    /// The matcher that the alert has to satisfy to match the route, by a change of that one label. `None` if the alert
-    /// matches the route already.
+    /// The matcher that the alert would have to satisfy to match the route. Changing the label that it tests is enough.
+    /// `None` if the alert matches the route already.
     pub needs: Option<Matcher>,
-    /// The earlier routes that keep the alert from the wanted route, because they match and have no `continue`. It
-    /// includes those that could match once the alert's label is changed to satisfy `needs`.
+    /// The earlier routes that take the alert before it reaches the route of `receiver`, because they match and have no
+    /// `continue`. Routes that could match once the alert satisfies the matcher `needs` are included.
     pub taken_by: Vec<Arc<Route>>,
 }
 
@@ -50,8 +50,8 @@ struct Trial<'a> {
 }
 
 impl Router {
-    /// Explains for up to `limit` receivers why an alert with `labels` does not reach them. Each receiver gets its
-    /// closest mismatch, and the closest of all comes first.
+    /// Explains for up to `limit` receivers why an alert with `labels` does not reach them. For each receiver it
+    /// explains the route that the alert comes closest to matching. The nearest miss is listed first.
     #[must_use]
     pub fn mismatches(&self, labels: &Labels, limit: usize) -> Vec<Mismatch> {
         let mut candidates = Vec::new();
@@ -121,8 +121,9 @@ impl Walker for Trial<'_> {
         (!is_supposed).then(|| self.labels.get(label).unwrap_or_default())
     }
 
-    /// Whether the route `node` may match the alert once one of its labels is changed to satisfy the matcher `needs`.
-    /// It is enough that the route accepts one such value, so that no route which might take the alert is overlooked.
+    /// Whether the route `node` could match the alert after the label change that this trial simulates. The changed
+    /// label may have any value that the matcher `needs` accepts. One matching value is enough, so that no route which
+    /// might take the alert is overlooked.
     fn matches(&self, node: &Node) -> bool {
         node.matchers.iter().all(|matcher| match self.needs {
             Some(needs) if needs.name() == matcher.name() => !excludes(needs, matcher),
@@ -174,8 +175,8 @@ fn path_to(root: &Node, wanted: RouteIndex) -> Vec<RouteIndex> {
     path.map(|node| node.index).collect()
 }
 
-/// Ranks a mismatch, lowest first: 0 if a label's value is wrong only in its letter case, 1 if no label has to change,
-/// and 2 otherwise.
+/// Ranks how narrowly an alert with `labels` misses a route, where `needs` is the matcher that it fails. The rank is 0
+/// if only the letter case of a value is wrong, 1 if the alert fails no matcher, and 2 otherwise.
 fn distance(needs: Option<&Matcher>, labels: &Labels) -> u8 {
     let Some(needs) = needs else { return 1 };
 
@@ -184,7 +185,7 @@ fn distance(needs: Option<&Matcher>, labels: &Labels) -> u8 {
     if is_wrong_case { 0 } else { 2 }
 }
 
-/// Whether every value that `needs` accepts is known to match `other`.
+/// Whether the matcher `other` is certain to accept every label value that the matcher `needs` accepts.
 fn implies(needs: &Matcher, other: &Matcher) -> bool {
     match needs.literals() {
         Some(values) => values.iter().all(|value| other.matches_value(value)),
@@ -193,7 +194,7 @@ fn implies(needs: &Matcher, other: &Matcher) -> bool {
     }
 }
 
-/// Whether it is known that no value that `needs` accepts matches `other`.
+/// Whether the matchers `needs` and `other` are certain to accept no label value in common.
 fn excludes(needs: &Matcher, other: &Matcher) -> bool {
     if let Some(values) = needs.literals() {
         return !values.iter().any(|value| other.matches_value(value));

@@ -86,7 +86,8 @@ pub(crate) struct RouteInfo {
     pub route: Arc<Route>,
     pub receiver: Arc<Receiver>,
     pub integrations: Arc<[Arc<IntegrationInfo>]>,
-    /// Whether another route has the same key and receiver, so that their groups share log entries.
+    /// Whether another route has the same route key and receiver. The groups of both routes then share entries in the
+    /// notification log.
     pub shares_name: bool,
     pub intervals: Intervals,
     pub inhibitor: Arc<Inhibitor>,
@@ -115,7 +116,8 @@ impl Epoch {
         self.routes.iter().flat_map(|route| route.integrations.iter())
     }
 
-    /// Moves the recent latencies of each unchanged integration over from `old`, the configuration before the reload.
+    /// Keeps the measured request latencies across a reload: each unchanged integration takes them over from `old`, the
+    /// previous configuration.
     pub fn inherit_latencies(&self, old: &Epoch) {
         let mut old: HashMap<_, _> =
             old.integrations().map(|one| ((&one.integration_key, one.settings_hash), one)).collect();
@@ -126,8 +128,8 @@ impl Epoch {
         }
     }
 
-    /// Whether the integration of `key` has `send_resolved` on. Returns `true` for an integration that is not
-    /// configured.
+    /// Whether the integration named by the notification log's `key` has `send_resolved` on. Returns `true` if that
+    /// integration is not configured.
     pub fn sends_resolved(&self, key: &LogKey) -> bool {
         let Some(integrations) = self.by_receiver.get(&key.receiver) else { return true };
         let found = integrations.iter().find(|each| each.log_key(&key.group_key) == *key);

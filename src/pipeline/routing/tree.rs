@@ -38,11 +38,11 @@ pub(super) struct Node {
     by_value: Option<ChildrenByValue>,
 }
 
-/// Makes the decisions in a walk of the routing tree: which routes match, and where the walk stops. It is either an
-/// alert's real labels, or a simulation that explains why an alert misses a route.
+/// Tells a walk of the routing tree which routes match and where to stop. An alert's labels implement it for real
+/// routing. A simulation implements it to explain why an alert misses a route.
 pub(super) trait Walker {
-    /// Returns the value of `label`, which is empty if the label is absent. `None` means that it may have any of
-    /// several values.
+    /// Returns the alert's value for `label`, which is empty if the label is absent. A simulated walk returns `None` if
+    /// it has not fixed the value.
     fn value_of(&self, label: &str) -> Option<&str>;
 
     fn matches(&self, node: &Node) -> bool;
@@ -145,8 +145,8 @@ impl Router {
         Paths { routes, receivers }
     }
 
-    /// Returns a function that hashes the receivers of a label set. The alert store's memory budget uses it to tell
-    /// alerts apart by their receivers.
+    /// Returns a function that routes an alert's labels and hashes the names of the resulting receivers. With it, the
+    /// alert store tells apart alerts for different receivers when it shares out its limited memory.
     pub fn destinations(self: &Arc<Self>) -> Routing {
         let router = Arc::clone(self);
         Routing::new(move |labels| {
@@ -183,7 +183,8 @@ impl Router {
         self.routes_of(labels).map(Arc::as_ref).collect()
     }
 
-    /// Returns the routes that `labels` match and that are fallback routes, which exist for `NotificationUndelivered`.
+    /// Returns the routes that `labels` match, but only the fallback routes: those that name the alert
+    /// `NotificationUndelivered` in their matchers, and their descendants.
     #[must_use]
     pub fn fallbacks_of(&self, labels: &Labels) -> Vec<&Route> {
         let fallbacks = self.walk(labels).into_iter().filter(|index| self.fallbacks.contains(index));

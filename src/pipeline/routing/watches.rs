@@ -36,7 +36,8 @@ pub(crate) struct Watches {
     watched: BTreeSet<Watched>,
 }
 
-/// Why a route that names `NotificationUndelivered` wakes nobody.
+/// A configuration mistake in a route for the alert `NotificationUndelivered`. Such a route should report a receiver's
+/// failed deliveries to another receiver, and this says why it cannot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WatchFault {
     #[error("this route for {UNDELIVERED_ALERT} watches no receiver")]
@@ -63,8 +64,8 @@ impl Watched {
         Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
     }
 
-    /// Returns the integrations whose failures `NotificationUndelivered` can report. That leaves out unused receivers,
-    /// and receivers that only the routes for that alert use.
+    /// Returns the integrations whose failed deliveries the alert `NotificationUndelivered` could report. Two kinds of
+    /// receiver are left out: unused ones, and those that only get `NotificationUndelivered` through a route for it.
     #[must_use]
     pub fn possible(config: &Config, router: &Router) -> BTreeSet<Watched> {
         let routes = (0..).map(RouteIndex).zip(router.routes());
@@ -123,8 +124,8 @@ impl Watches {
     }
 }
 
-/// Whether `config` has a route that would report failed deliveries to the receiver named in `alarm`, the labels of a
-/// `NotificationUndelivered` alert. An `integration` label narrows the test to that kind of integration.
+/// Whether a route in `config` would deliver a `NotificationUndelivered` alert about one failing receiver. `alarm` has
+/// that alert's labels: `receiver` names the receiver, and the optional `integration` a kind of integration.
 #[must_use]
 pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
     let router = Router::new(&config.route);
@@ -137,7 +138,8 @@ pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
 }
 
 impl WatchFault {
-    /// Returns the id and the fault of each route that names `NotificationUndelivered` but cannot work.
+    /// Checks the routes in `config` whose matchers name the alert `NotificationUndelivered`. Returns the id of each
+    /// misconfigured one, with its mistake.
     #[must_use]
     pub fn all(config: &Config) -> Vec<(Arc<str>, WatchFault)> {
         let routes: Vec<&Route> = naming_routes(&config.route).collect();

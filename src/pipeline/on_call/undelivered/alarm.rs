@@ -22,24 +22,24 @@ const RESUMED_WITHIN: TimeDelta = TimeDelta::hours(1);
 /// How long after a peer has resolved a `NotificationUndelivered` alert no new one is raised for the same alerts. The
 /// log entry or silence that caused the resolution may arrive here that much later.
 const REASON_FOLLOWS_WITHIN: TimeDelta = TimeDelta::seconds(10);
-/// The maximum number of undelivered alerts that a node remembers after their garbage collection, for each firing
-/// `NotificationUndelivered`. That bounds the memory while the receiver of that alert fails too.
+/// The maximum number of garbage-collected alerts that a node still remembers as undelivered, for each firing
+/// `NotificationUndelivered`. It bounds the memory when `NotificationUndelivered` cannot be delivered either.
 const COLLECTED_MAX: usize = 100;
 
 /// A `NotificationUndelivered` alert that some node has raised, with what the current check for undelivered alerts has
 /// found out about it.
 pub struct Alarm {
     pub alert: Alert,
-    /// Whether this `NotificationUndelivered` alert is to keep firing: no node has resolved it, and it has not been
-    /// expired for [`RESUMED_WITHIN`].
+    /// Whether this `NotificationUndelivered` alert still counts as unresolved. No node may have resolved it, and if it
+    /// has expired, that was less than [`RESUMED_WITHIN`] ago.
     pub is_open: bool,
     /// Whether this `NotificationUndelivered` alert has reached its own receivers. It also counts as reported if it is
     /// muted, or too old to wait for any longer.
     pub is_reported: bool,
     /// Whether this `NotificationUndelivered` alert reports more alerts than its description lists by name.
     pub has_unlisted: bool,
-    /// Whether the current check has found a stored alert for whose failed delivery this `NotificationUndelivered` has
-    /// to keep firing.
+    /// Whether this `NotificationUndelivered` alert has to keep firing, because the current check has found that it
+    /// reports a stored alert whose failed delivery still matters.
     pub is_needed: bool,
     /// How many of the alerts that this `NotificationUndelivered` reports have been garbage-collected, as counted in
     /// the current check.
@@ -88,8 +88,9 @@ impl Alarm {
         self.is_open || (failure.due_at <= self.ends_at && (has_just_ended || !self.is_needed_for(status)))
     }
 
-    /// Whether the undelivered alert in `failure` is among those that this `NotificationUndelivered` only counts,
-    /// without listing them. It is if it would have been counted, had its failure been known at the time of raising.
+    /// Whether the undelivered alert in `failure` falls under the count of further alerts at the end of this
+    /// `NotificationUndelivered` alert's description. That is assumed if it would have been counted, had its failure
+    /// been known when the description was written.
     ///
     /// This has to be inferred, because a complete list of a storm's alerts would be unbounded.
     fn counts(&self, failure: &FailedFirstAttempt) -> bool {
@@ -113,8 +114,9 @@ impl Alarm {
         }
     }
 
-    /// Counts an undelivered alert that was garbage-collected, and returns whether [`COLLECTED_MAX`] leaves room to
-    /// remember it. It is remembered to be reported again if this `NotificationUndelivered` ends before it is sent.
+    /// Counts an undelivered alert that was garbage-collected, and returns whether there is room to remember it
+    /// ([`COLLECTED_MAX`]). A remembered alert can be reported again if this `NotificationUndelivered` ends without
+    /// having been sent.
     pub fn try_keep_collected(&mut self) -> bool {
         self.collected += 1;
         self.collected <= COLLECTED_MAX

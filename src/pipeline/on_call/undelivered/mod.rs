@@ -63,8 +63,8 @@ type FailedFirings = BTreeMap<Fingerprint, FailedFiring>;
 
 struct FailedFiring {
     failure: FailedFirstAttempt,
-    /// Whether the undelivered alert has ended, and a `NotificationUndelivered` alert has reported it. It is still
-    /// remembered, because its retries go on and may outlast that report.
+    /// Whether the undelivered alert has ended, and a `NotificationUndelivered` alert has reported it. The failure is
+    /// still remembered, because delivery retries may go on after that report is resolved.
     is_done: bool,
     /// Whether the undelivered alert was garbage-collected while a firing `NotificationUndelivered` reported it.
     is_collected: bool,

@@ -24,14 +24,14 @@ use crate::{
 /// it, all further undelivered alerts are reported together in one.
 const SINGLE_ALARMS_MAX: usize = 4;
 const STORM_WINDOW: TimeDelta = TimeDelta::minutes(5);
-/// How long after a receiver has refused a notification the next node has tried to send it too, with the default peer
-/// timeout.
+/// The time within which the next node will have tried a notification that the receiver refused from this node. It
+/// assumes the default peer timeout.
 const TAKEOVER_TIME: Duration = Duration::from_secs(20);
-/// The minimum wait between a failed delivery and raising `NotificationUndelivered`. By then all groups that were
-/// flushed together have failed, so that it can list the most severe alerts of them all.
+/// The minimum wait between a failed delivery and raising `NotificationUndelivered`. The wait lets the other groups
+/// that were flushed at the same time fail too, so that one report can list the most severe alerts of all of them.
 const GATHER_TIME: Duration = Duration::from_secs(1);
-/// The tolerated delay of a `NotificationUndelivered` notification. Ideally it is sent its route's `group_wait` after
-/// the failed delivery.
+/// How late the notification of a `NotificationUndelivered` alert may be. It is on time if it is sent one `group_wait`
+/// after the delivery failed.
 const LATENESS_MAX: Duration = Duration::from_secs(15);
 
 /// Builds new `NotificationUndelivered` alerts for the failed deliveries to one kind of integration in one receiver.
@@ -64,16 +64,17 @@ impl AlarmRaiser<'_> {
     }
 
     /// Returns how many more separate `NotificationUndelivered` alerts may be raised before [`SINGLE_ALARMS_MAX`] is
-    /// reached. Resolved ones count too. Otherwise a node that failed later would take the storm for over, and raise an
-    /// alert that waits all of `group_wait` again.
+    /// reached. Resolved ones count too. Otherwise a node whose deliveries fail later would assume that the burst of
+    /// failures is over, and raise an alert that waits all of `group_wait` again.
     fn alarms_left(&self) -> usize {
         let is_recent = |alarm: &&Alarm| self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
         SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }
 
-    /// Returns the post that raises one `NotificationUndelivered` for all `alerts`, or `None` if it is too early or no
-    /// route would take it. `is_storm` says that the limit of separate ones is reached, so that none is raised early.
+    /// Returns the post that raises one `NotificationUndelivered` for all `alerts`. Returns `None` if it is too early,
+    /// or if no route would take it. `is_storm` says that [`SINGLE_ALARMS_MAX`] is reached, in which case the alert is
+    /// never raised ahead of time.
     fn post(&self, alerts: &[&FailedFirstAttempt], is_storm: bool) -> Option<Posted<'static>> {
         let now = self.lookup.now;
         let first = alerts.first()?;
