@@ -7,7 +7,8 @@ use clap::ArgAction;
 
 use super::{error::LineError, help::suggest};
 
-/// The command whose arguments are Alertmanager's flags, and so are passed on unchecked.
+/// The name of the subcommand `migrate`, whose arguments the scanner passes on unchecked. They are the flags of an
+/// Alertmanager server, not those of this program.
 const PASSTHROUGH_COMMAND: &str = "migrate";
 
 /// Scans the arguments from left to right, follows them down the tree of commands, and rewrites them for clap.
@@ -19,14 +20,15 @@ pub struct ArgScanner<'t> {
     typed: &'t clap::Command,
     /// The rewritten arguments so far, with default subcommands inserted.
     words: Vec<String>,
-    /// The index in `words` after the last command name, where flags from the settings files are inserted.
+    /// The position in the rewritten command line just after the last subcommand's name. Default flags from amtool's
+    /// settings files are inserted there.
     end_of_commands: usize,
     /// Long names of the flags that were given.
     given: Vec<String>,
     pub positionals: usize,
     /// The flag whose value is expected as the next argument, if any.
     pub open_flag: Option<&'t clap::Arg>,
-    /// `open_flag` as the user typed it, for error messages.
+    /// The flag that still awaits its value, spelled as the user typed it, for error messages.
     open_flag_text: String,
     /// The error message for the first mistake in the command line. Later mistakes are not reported.
     mistake: Option<String>,
@@ -138,8 +140,8 @@ impl<'t> ArgScanner<'t> {
         self.command.get_arguments().find(|arg| fits(arg))
     }
 
-    /// Calls `find` for the current command. While that returns `None`, enters the default subcommand (such as `query`
-    /// below `alert`) and tries again.
+    /// Looks something up, such as a flag, by calling `find` for the subcommand selected so far. If that returns
+    /// `None`, selects the default subcommand (such as `query` below `alert`) and tries again.
     fn find_or_descend<T>(&mut self, find: impl Fn(&Self) -> Option<T>) -> Option<T> {
         loop {
             if let Some(found) = find(self) {

@@ -165,7 +165,8 @@ fn time_hint(flag: &str) -> String {
 pub enum ServerError {
     #[error("{method} \"{url}\": {why}")]
     NoAnswer { method: &'static str, url: String, why: String },
-    /// The server answered with an error status. `what` is the line that amtool prints, and `asked` is the request.
+    /// The server answered with an error status. The field `what` is amtool's error message for it, and the field
+    /// `asked` describes the request.
     #[error("{what}\n{asked} answered {status}{body}")]
     Refused { what: String, asked: String, status: u16, body: String },
     #[error("GET {url}: this is no answer of an Alertmanager: {why}")]

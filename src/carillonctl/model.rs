@@ -96,8 +96,8 @@ pub struct Silence {
     pub updated_at: Timestamp,
     #[serde(default)]
     pub created_by: String,
-    /// The user who last changed the silence. Only Carillon sends this field, together with `update`, which describes
-    /// the change, and only if it knows the user's name.
+    /// The user who last changed the silence. Only Carillon sends this field, and only if it knows the user's name. It
+    /// comes together with the field `update`, which describes the change.
     pub updated_by: Option<String>,
     pub update: Option<String>,
     #[serde(default)]

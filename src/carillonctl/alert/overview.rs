@@ -73,8 +73,8 @@ pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
     lines.join("\n") + "\n"
 }
 
-/// Returns the lines below the list of alerts: the `shared` labels, which all alerts have, and unless `shows_all` a
-/// remark that `-o extended` shows all labels.
+/// Returns the footer of the list of alerts. It lists `shared`, the labels that all alerts have. If `shows_all` is
+/// false, it also says that `-o extended` shows all labels.
 fn foot(shared: &[Label<'_>], shows_all: bool, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     if !shared.is_empty() {

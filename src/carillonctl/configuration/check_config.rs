@@ -189,8 +189,8 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
 }
 
-/// Splits the remarks `found` about a file into notes, which `--strict` accepts, and warnings, which it does not. Hides
-/// the values of environment variables in both, and adds notes on what would break a rollback to Alertmanager.
+/// Splits `found`, the remarks about a configuration file, into notes and warnings. Only warnings fail `--strict`. Also
+/// hides the values of environment variables, and adds notes on what would break a rollback to Alertmanager.
 fn notes_and_warnings(mut found: Vec<Note>, loaded: &Loaded, places: &[Place]) -> (Vec<Note>, Vec<Note>) {
     for note in &mut found {
         note.what = loaded.expansion.hide(&note.what);

@@ -52,8 +52,8 @@ fn hours(path: &str, places: &[Place]) -> String {
     }
 }
 
-/// Returns the first key of the invalid YAML block that the error message of `fault` mentions. An error such as "at
-/// most one of a & b" can then point to the line of that key instead of the block's first line.
+/// Finds the YAML key that the error message of `fault` names, so that the error can point to that key's line. For "at
+/// most one of a & b", it is whichever of `a` and `b` comes first in the invalid block.
 fn named_key<'p>(fault: &Fault, places: &'p [Place]) -> Option<&'p Place> {
     places.iter().find(|place| {
         let key = place.path.strip_prefix(&fault.path).and_then(|rest| rest.strip_prefix('.'));

@@ -11,8 +11,8 @@ use crate::{
 /// punctuation. The last three belong to services that monitor heartbeats.
 const WORDS: [&str; 8] =
     ["watchdog", "heartbeat", "deadman", "snitch", "alwaysfiring", "healthchecks", "hcping", "nosnch"];
-/// The longest `repeat_interval` that by itself suggests a heartbeat (an always firing alert such as `Watchdog`). It
-/// applies to a route that sends one alertname to a webhook, whatever the alert and the receiver are called.
+/// A route that sends one alertname to a webhook is taken for a heartbeat, like that of `Watchdog`, if its
+/// `repeat_interval` is at most this long. The names of the alert and the receiver then do not matter.
 const REPEAT_MAX: Duration = Duration::from_secs(300);
 
 fn has_word(text: &str) -> bool {

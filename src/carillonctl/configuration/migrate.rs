@@ -315,9 +315,9 @@ impl Report {
         self.add(Severity::Note, "more", "carillonctl check-config looks for likely mistakes in this file");
     }
 
-    /// Adds a note that recommends `--dispatch.start-delay` for the first start, when an inhibited alert may arrive
-    /// before its source and be notified. The report's final advice repeats the flag only if the node has peers,
-    /// because without peers it delays all notifications.
+    /// Recommends `--dispatch.start-delay` for Carillon's first start. The node starts without alerts, so it could
+    /// notify of an alert before the inhibiting alert arrives. The report's closing advice repeats the flag only if the
+    /// node has peers, since on a single node it delays all notifications.
     fn start_delay(&mut self, options: &Options) {
         let given = options.flags.iter().find(|flag| flag.name == "dispatch.start-delay" && !flag.is_default);
         let instead = given.map(|flag| format!(" instead of {}", flag.value)).unwrap_or_default();

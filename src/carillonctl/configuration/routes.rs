@@ -121,8 +121,8 @@ fn labels(args: &[String], mode: ParseMode) -> Result<Labels, CtlError> {
 /// A node of the printed routing tree.
 struct Drawn {
     line: String,
-    /// The receiver that gets the tested alert at this route. `None` for inner routes, and when the whole tree is
-    /// drawn.
+    /// The receiver that gets the alert given to `config routes test`, if that alert ends at this route. `None` for
+    /// routes that it only passes through, and when the whole tree is drawn.
     receiver: Option<String>,
     children: Vec<Drawn>,
 }

@@ -8,8 +8,8 @@ use super::{
     examine::named,
 };
 
-/// Returns the warnings of `cluster doctor` for the nodes' responses `asked`: integrations that fail or send degraded
-/// messages, checks that a node does not support, and a single node without a cluster.
+/// Returns the warnings of `cluster doctor`. They are about integrations that fail or send degraded messages, checks
+/// that a node does not support, and a single node without a cluster. `asked` has each node's response.
 pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
     let mut warnings = Vec::new();
     for NodeResponse { url, answer } in asked {

@@ -12,8 +12,8 @@ use crate::config::secret_files;
 const CLOCK_OFFSET_MS_MAX: i64 = 1000;
 /// The longest tolerated time since two nodes last exchanged state, in seconds. They normally do so every few seconds.
 const EXCHANGE_S_MAX: f64 = 60.0;
-/// The largest tolerated number of changes that a peer has not acknowledged. Some are always in flight, but more than
-/// this means that the peer is too slow.
+/// How many replicated changes, such as new silences, a peer may leave unacknowledged before `cluster doctor` reports
+/// it as too slow. A few are always in flight.
 const UNACKNOWLEDGED_MAX: u64 = 1000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -22,8 +22,8 @@ pub(in crate::carillonctl) struct Problem {
     pub advice: String,
 }
 
-/// Returns the cluster's problems that the nodes' responses `asked` reveal, in the order in which they should be
-/// solved.
+/// Returns the problems of a cluster, in the order in which they should be solved. `asked` has each node's response to
+/// `cluster doctor`.
 pub(in crate::carillonctl) fn problems(asked: &[NodeResponse]) -> Vec<Problem> {
     let mut found = Problems::default();
     found.unreachable(asked);

@@ -37,7 +37,8 @@ pub struct Drill<'a> {
     pub troubles: Troubles,
 }
 
-/// The errors so far that may keep the drill from judging whether the cluster has passed.
+/// The errors that have occurred while running a failover drill. They may make it impossible to say whether the cluster
+/// passed or failed.
 #[derive(Default)]
 pub struct Troubles {
     /// Why the drill was aborted. Once this is set, the cluster neither passes nor fails, whatever notifications arrive
@@ -87,8 +88,9 @@ impl Drill<'_> {
         self.check_all_are_named(peers)
     }
 
-    /// Fails if the cluster has a member, among `peers`, whose URL the drill was not given. That node's configuration
-    /// is unchecked, yet it could get the test alerts from its peers or through a load balancer.
+    /// Fails if the user has not given the drill a URL for each of `peers`, the cluster's members. The drill cannot
+    /// check the routes of such a node, yet the node could get the test alerts from its peers or through a load
+    /// balancer.
     fn check_all_are_named(&self, mut peers: BTreeMap<String, String>) -> Result<(), CtlError> {
         peers.retain(|name, _| self.record.nodes.iter().all(|node| node.name != *name));
         if peers.is_empty() {

@@ -1,5 +1,6 @@
-//! Silences the test alerts that the nodes may still notify of when a drill ends and its webhook closes. Otherwise the
-//! nodes would keep retrying, and an alert about failing notifications would wake somebody.
+//! Cleans up after `cluster drill`, a failover test, by silencing test alerts whose notifications are still pending.
+//! The drill's webhook closes when it ends, so the nodes would keep retrying. The resulting alert about failing
+//! notifications could page somebody.
 
 use std::time::Duration;
 
@@ -11,8 +12,9 @@ use super::{
 };
 use crate::carillonctl::{error::ServerError, server::Server, terminal};
 
-/// How long the test alerts that remain after a drill are silenced. The silence must outlast their pending "resolved"
-/// notifications, which Carillon would send when it ends. Version 0.6.0 drops those after five days.
+/// How long to silence the test alerts that remain after a drill. When the silence ends, Carillon sends any "resolved"
+/// notifications that are still pending. So the silence must last until Carillon has dropped them, which version 0.6.0
+/// does after five days.
 const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
 /// How long each node gets to create the silence for the test alerts that remain after a drill. It is short because the
 /// user is waiting.

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::carillonctl::terminal::{self, StatusLine};
 
-/// The minimum time between two progress lines that name the node that sends the notifications. If all nodes send, a
-/// line for each change of sender would drown the other output.
+/// The drill prints a line when another node takes over sending notifications, but at most once in this time. If all
+/// nodes send, such lines would otherwise drown the rest of the output.
 const SENDER_LINES_APART: Duration = Duration::from_secs(5);
 
 pub struct Live {
@@ -19,8 +19,8 @@ pub struct Live {
     phase: Phase,
     /// The node that the progress output last named as the sender of notifications, and when that line was printed.
     sender: Option<(Sender, Duration)>,
-    /// For each node, as of the last progress update: how many uninterrupted periods of answering it has had, and
-    /// whether it was answering. A change reveals an outage or a restart.
+    /// Each node's availability at the last progress update: the number of separate periods in which it has answered,
+    /// and whether it was answering then. Comparing this with the current values reveals an outage or a restart.
     nodes: Vec<(usize, bool)>,
 }
 

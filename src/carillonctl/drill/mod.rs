@@ -68,8 +68,8 @@ const DURATION_MIN: Duration = Duration::from_secs(5);
 const DURATION_MAX: Duration = Duration::from_hours(12);
 const MAX_DELAY_MIN: Duration = Duration::from_secs(1);
 const MAX_DELAY_MAX: Duration = Duration::from_hours(1);
-/// The shortest `group_interval` at which a cluster of Alertmanagers can be expected to pass. By default, the third of
-/// three Alertmanagers waits for half of this time before it sends.
+/// The shortest `group_interval` with which a cluster of Alertmanagers can be expected to pass a failover drill. It is
+/// twice the 30 seconds that the third Alertmanager of a cluster waits by default before it sends.
 const FAIR_GROUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Runs a drill and prints its report.

@@ -41,7 +41,8 @@ pub struct Visited {
 
 enum Finished {
     Visit(Box<Visit>),
-    /// A finished DNS lookup: the index in `DrillNodes::names`, and the addresses, or `None` if DNS failed.
+    /// A finished DNS lookup of a host name that stands for several nodes. Holds the name's index in
+    /// `DrillNodes::names`, and its addresses, which are `None` if DNS failed.
     LookUp(usize, Option<BTreeSet<IpAddr>>),
 }
 
@@ -164,8 +165,9 @@ impl<'a> DrillNodes<'a> {
         !self.running.is_empty()
     }
 
-    /// Starts a batch of requests to each node, which posts the test alerts with the numbers `due`. One node also gets
-    /// `silence_action`. A node whose previous requests are still in flight gets the alerts at a later call.
+    /// Starts posting test alerts to every node. `due` has the `number` labels of the alerts to post. One node is also
+    /// asked to create, renew or expire the drill's silence, as `silence_action` says. A node that is still busy with
+    /// earlier requests gets the alerts at a later call.
     pub fn visit_all(&mut self, due: &[u32], silence_action: Option<SilenceAction>, record: &Record) {
         let now = self.run.now();
         let silence = record.silence.as_ref().filter(|silence| now < silence.until);

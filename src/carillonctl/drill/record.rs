@@ -43,7 +43,8 @@ impl Timers {
     /// [`Timers::widest`] returns those unchanged.
     pub const NONE: Timers = Timers { firing: Duration::ZERO, end: Duration::ZERO, repeat: Duration::MAX };
 
-    /// Combines two sets of timers into the more lenient one: the longer delays, and the shorter repeat interval.
+    /// Combines the notification timers of two routes so that a drill tolerates both. Takes the longer waits for firing
+    /// and resolved notifications, and the shorter repeat interval.
     pub fn widest(self, other: Timers) -> Timers {
         Timers {
             firing: self.firing.max(other.firing),
@@ -64,10 +65,9 @@ pub enum State {
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
     pub at: Duration,
-    /// When a node first accepted a post of this start or end of a test alert. `None` if no node has.
+    /// When a node first accepted the post that made the test alert fire or resolve. `None` if no node has.
     pub accepted: Option<Duration>,
-    /// When the first notification of this start or end of a test alert reached the drill's webhook. `None` if none
-    /// has.
+    /// When the drill's webhook was first notified that the test alert fired or resolved. `None` if it has not been.
     pub arrived: Option<Duration>,
 }
 

@@ -129,9 +129,9 @@ fn check_receivers(routes: &[&Route]) -> Result<(), Refusal> {
     Err(Refusal::Receivers(format!("the {noun} {}", names.join(", "))))
 }
 
-/// Fails if the routing of the test alerts may depend on a matcher whose value the server hides as `$(NAME)`. `reached`
-/// are the routes that the alerts seem to take. If that is a single top-level route without `continue`, the routes
-/// after it are not checked.
+/// Fails if it cannot be known where the drill's test alerts go, because the server shows a matcher's value only as
+/// `$(NAME)`. `reached` are the routes that the alerts seem to take. If that is a single top-level route without
+/// `continue`, the routes after it are not checked.
 fn check_hidden_matchers(root: &Route, reached: &[&Route]) -> Result<(), Refusal> {
     let is_final = |child: &Arc<Route>| !child.continue_ && reached.iter().all(|route| route.id == child.id);
     let count = root.routes.iter().position(is_final).map_or(root.routes.len(), |last| last + 1);

@@ -41,8 +41,9 @@ impl From<State> for Subject {
 pub struct Fault {
     pub harm: Harm,
     pub subject: Subject,
-    /// When the fault occurred, since the drill's start: when a lost or late notification was due, when a false or
-    /// duplicate one arrived, or when a node began to lack the drill's silence.
+    /// When the fault occurred, counted from the drill's start. For a lost or late notification this is when it was
+    /// due, and for a false or duplicate one when it arrived. For a node that lacked the drill's silence, it is when
+    /// that began.
     pub at: Duration,
     /// The `number` label of the affected test alert. `None` if the fault is that a node lacked the drill's silence.
     pub number: Option<u32>,
@@ -58,7 +59,7 @@ pub struct Verdict {
     /// For each firing notification that arrived, how long it took after a node had accepted the alert.
     pub firing_delays: Vec<Duration>,
     pub end_delays: Vec<Duration>,
-    /// How many starts and ends of test alerts no node accepted when they were first posted.
+    /// How often no node accepted the first post that made a test alert fire or resolve.
     pub not_accepted: usize,
 }
 
@@ -123,8 +124,9 @@ impl Judge<'_> {
         self.notified_as.extend(message.listed.iter().map(|&(number, state)| (number, (state, message.at))));
     }
 
-    /// Checks whether a notification that arrived at `at` was right to list the test alert `number` in `state`. Returns
-    /// `None` if so. Otherwise returns what was false: the firing, the resolution, or that the silence was ignored.
+    /// Checks a notification that reported the test alert with this `number` as firing or resolved (`state`). `at` is
+    /// its arrival time. Returns `None` if the report was right, or else what was wrong: a false "firing", a false
+    /// "resolved", or an ignored silence.
     fn false_subject(&self, number: u32, state: State, at: Duration) -> Option<Subject> {
         let Some(alert) = self.record.alerts.get(&number) else { return Some(state.into()) };
 
@@ -182,9 +184,9 @@ impl Judge<'_> {
         }
     }
 
-    /// Judges the notification of `change`, the start or end of a test alert: records its delay, and a fault if it is
-    /// late or lost. `expected_until` is the time up to which it was still needed. It counts as lost only if that is
-    /// after its deadline.
+    /// Checks that the notification of a test alert's start or end (`change`) arrived in time. Records its delay, and a
+    /// fault if it is late or lost. A missing notification is not lost if it was no longer needed at its deadline.
+    /// `expected_until` says until when it was needed.
     fn change(&mut self, number: u32, state: State, change: Change, expected_until: Option<Duration>) {
         let Some(accepted) = change.accepted else { return };
         let deadline = accepted + self.record.allowed(state);

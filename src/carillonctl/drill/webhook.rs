@@ -44,8 +44,8 @@ struct Listed {
 }
 
 impl Notification {
-    /// Extracts from this notification the test alerts of the drill with this `id`, and guesses which of `nodes` sent
-    /// it from the address `from`. Returns `None` if it has no alert of that drill.
+    /// Extracts the test alerts of the drill with this `id` from a webhook notification, or returns `None` if it has
+    /// none. Also guesses which of `nodes` sent it, using `from`, the request's source address.
     pub fn message(&self, id: &str, from: IpAddr, nodes: &[Node], at: Duration) -> Option<Message> {
         let read = |alert: &Listed| {
             if alert.labels.get(RUN_LABEL)? != id {

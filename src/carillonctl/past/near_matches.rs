@@ -39,9 +39,9 @@ pub fn hint(matchers: &[Matcher], known: &[Labels]) -> String {
     hint
 }
 
-/// Corrects `matchers` so that they match `alert`, for a "did you mean" hint. Returns the largest kind of correction
-/// needed, and the corrected matchers as text. At most one of several matchers is dropped. Returns `None` if that is
-/// not enough, or if they match already.
+/// Corrects `matchers` so that they match `alert`, for a "did you mean" hint. Returns how drastic the correction is,
+/// and the corrected matchers as text. The correction may drop one of several matchers, but no more. Returns `None` if
+/// no correction is found or none is needed.
 fn suggestion(matchers: &[Matcher], alert: &Labels) -> Option<(Change, String)> {
     let mut texts = Vec::new();
     let mut largest = None;

@@ -122,9 +122,9 @@ fn is_fingerprint(text: &str) -> bool {
     text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Lists `alerts` when too many match for `why` to explain each. Standard error gets a table, with the server's short
-/// conclusion for each alert if it arrives in time. If standard output is not a terminal, it gets the fingerprints with
-/// all labels, for scripts.
+/// Lists `alerts` when too many match for `why` to explain each. Prints a table on standard error, with the server's
+/// short explanation of each alert if that arrives in time. For scripts, also prints fingerprints and labels on
+/// standard output, unless that is a terminal.
 async fn list(
     server: &Server,
     query: &[QueryParam],
@@ -184,9 +184,9 @@ fn distinguishing_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
     names
 }
 
-/// Fetches the labels of current and past alerts from which to suggest corrections, after `matchers` have matched
-/// nothing. It asks with loosened matchers first, because the unfiltered query that follows may be too large at a big
-/// site. Failed requests are ignored.
+/// Fetches the labels of current and past alerts for a "did you mean" hint, after `matchers` have matched nothing. It
+/// queries first with looser matchers, and then with none, since an unfiltered response may be too large at a big site.
+/// Failed requests are ignored.
 async fn candidates(server: &Server, period: Option<QueryParam>, matchers: &[Matcher]) -> Vec<Labels> {
     let widened = matchers.iter().filter(|matcher| matcher.op().is_equal()).filter_map(|matcher| {
         let pattern = format!("(?i).*{}.*", regex::escape(matcher.value()));

@@ -181,9 +181,9 @@ impl<'c> Destinations<'c> {
         found
     }
 
-    /// Checks whether the newly added integration of destination `id` sends to the same address as an earlier
-    /// integration of its receiver, and returns that earlier one. Always `None` if `id` is not new, or if secrets are
-    /// masked.
+    /// Detects a newly added integration that sends to the same address as an earlier one in its receiver, and returns
+    /// the earlier one. `id` is the added integration's index in `Destinations::all`. Always returns `None` if the
+    /// integration is not new, or if masked secrets hide the addresses.
     pub fn repeated_by(&self, id: usize) -> Option<&Outlet<'c>> {
         let [old, new] = &self.all[id];
         if self.is_masked || !old.is_empty() {
@@ -233,9 +233,9 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Pairs still unpaired old and new integrations that have the same receiver and kind but another address, as when
-    /// an API key is replaced. If two different addresses have become one, one of them stays unpaired and counts as
-    /// lost.
+    /// Recognises integrations whose address has changed, as when an API key is replaced. It pairs an old and a new
+    /// integration if both still lack a counterpart and have the same receiver and kind. If two old addresses have
+    /// become one, one old integration stays unpaired and counts as lost.
     fn pair_new_addresses(&mut self) {
         for old in std::mem::take(&mut self.left[0]) {
             let is_merged = |new: &Outlet<'c>| {
@@ -250,8 +250,8 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Adds each still unpaired integration to an existing pair of old and new integrations with the same address. This
-    /// recognises receivers that were copied, or merged into one.
+    /// Recognises receivers that the new configuration has copied, or merged into one. An integration that still lacks
+    /// a counterpart in the other configuration joins an already matched old and new integration with the same address.
     fn join_copies(&mut self) {
         for side in [0, 1] {
             for outlet in std::mem::take(&mut self.left[side]) {
@@ -263,9 +263,11 @@ impl<'c> Pairing<'c> {
         }
     }
 
-    /// Returns the index of the already paired integrations that have the same address as `copy` in the other
-    /// configuration (`side` is 0 if `copy` is old, 1 if new). Returns `None` if several pairs have that address or it
-    /// comes from a variable, because it may then be a dummy.
+    /// Finds the integration of the other configuration that sends to the same address as `copy`, and returns its index
+    /// in `self.paired`. `side` is 0 if `copy` is in the old configuration, 1 if in the new one.
+    ///
+    /// Returns `None` if several entries have that address, or if the entry already has an integration of the same
+    /// receiver. Also if the address comes from an environment variable, since it may then be a dummy.
     fn original_of(&self, copy: &Outlet<'c>, side: usize) -> Option<usize> {
         let has_address = |id: &usize| self.paired[*id][1 - side].iter().any(|other| other.has_same_address(copy));
         let mut ids = (0..self.paired.len()).filter(has_address);

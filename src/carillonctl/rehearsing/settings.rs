@@ -26,8 +26,9 @@ pub fn changed<'k>(old: &'k Keys, new: &'k Keys) -> impl Iterator<Item = &'k Str
     old.keys().chain(new.keys()).filter(move |key| old.get(*key) != new.get(*key))
 }
 
-/// Returns the settings of all integrations of `loaded`, including secrets. `files` are the compared configuration
-/// files. Paths below their directories are made relative, since the old file is often a copy in another directory.
+/// Returns the settings of all integrations in the configuration `loaded`, including secrets. File paths in the
+/// settings are made relative to the directories of `files`, the configuration files being compared. The old file is
+/// often a copy in another directory, and its paths would otherwise all look changed.
 pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {

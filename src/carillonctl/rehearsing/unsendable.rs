@@ -23,14 +23,15 @@ use crate::{
     config::{Loaded, Route},
 };
 
-/// The maximum number of alerts whose messages are rendered as samples, among alerts that have the same address,
-/// receivers and `group_by` labels.
+/// `diff` renders the messages of at most this many similar alerts when it looks for failing templates. Alerts are
+/// similar if they go to the same address, through the same receivers and with the same `group_by` labels.
 const SAMPLES_MAX: usize = 3;
 /// Made-up values for the `group_by` labels of sample alerts. A template may put a label anywhere, so they are valid as
 /// a mail recipient, as a channel and in a URL.
 const VALUES: [&str; 2] = ["one@example.org", "other@example.org"];
 
-/// Identifies a message by its alert, the id of its destination, and whether it is a firing notification.
+/// Identifies a notification message by its alert's labels, the id of the address that it goes to, and whether it says
+/// "firing" rather than "resolved".
 type Message = (Labels, usize, bool);
 
 /// For each message that cannot be built, the name of its receiver and integration, and the error.

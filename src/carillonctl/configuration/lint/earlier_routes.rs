@@ -13,8 +13,8 @@ use crate::{
 #[derive(Default)]
 pub struct EarlierRoutes<'r> {
     all: Vec<EarlierRoute<'r>>,
-    /// A lookup table that avoids comparing each route with all earlier siblings. The values are ascending indexes into
-    /// `all`. A route is listed only under the keys of its rarest matcher.
+    /// The earlier sibling routes, as ascending indexes into `all`, looked up by their matchers' label names and
+    /// values. This avoids comparing each route with all earlier ones. A route is listed only for its rarest matcher.
     by_key: HashMap<IndexKey<'r>, Vec<usize>>,
 }
 
@@ -23,16 +23,16 @@ pub struct EarlierRoutes<'r> {
 #[derive(PartialEq, Eq, Hash)]
 enum IndexKey<'r> {
     Nothing,
-    /// The lookup key for a matcher's label name and its value, or one of the literal alternatives of a regex like
-    /// `a|b`.
+    /// A key for looking up earlier routes by a matcher's label name and value. A regex of plain alternatives, such as
+    /// `x=~"a|b"`, has one such key for each alternative.
     Text(&'r str, &'r str),
     /// The lookup key, by label name, for all matchers that accept only a fixed list of values, such as `x="a"` or
     /// `x=~"a|b"`.
     Literals(&'r str),
 }
 
-/// Returns the lookup keys under which a route with the matcher `condition` is indexed. Any matcher that implies
-/// `condition` is looked up by at least one of these keys.
+/// Returns the hash map keys under which to store a route that has the matcher `condition`. A later route with an equal
+/// or stricter matcher will look up at least one of these keys, and so find the stored route.
 fn index_keys(condition: &Matcher) -> Vec<IndexKey<'_>> {
     let name = condition.name();
     match condition.literals() {

@@ -51,8 +51,9 @@ impl Lint<'_> {
     }
 }
 
-/// Returns a warning for each route for `NotificationUndelivered` (a fallback route) that would notify nobody. Either
-/// its receiver has no integration, or it covers only the failures of another fallback route's receiver.
+/// Warns of routes that would notify nobody of `NotificationUndelivered`, the alert that Carillon raises when a
+/// receiver keeps failing. Either the route's receiver has no integration, or the route matches only failures to
+/// deliver `NotificationUndelivered` itself, for which no further alert is raised.
 fn silent_fallbacks(config: &Config) -> Remarks {
     let router = Router::new(&config.route);
     let possible = Watched::possible(config, &router);

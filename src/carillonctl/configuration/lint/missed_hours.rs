@@ -23,8 +23,8 @@ const DAY: i64 = 24 * 60 * 60;
 /// On how many consecutive days a route's flushes must miss its active hours before a warning is given. A route that
 /// misses fewer days merely sends late.
 const MISSED_DAYS_MIN: usize = 7;
-/// How far ahead to look for active hours that a route's flushes miss. It is long enough for hours that occur once a
-/// month to be missed `MISSED_DAYS_MIN` times.
+/// How far ahead to check whether a route's flushes keep falling outside its active time intervals. It is long enough
+/// to see a monthly interval being missed `MISSED_DAYS_MIN` times.
 const HORIZON: TimeDelta = TimeDelta::days(250);
 
 /// The longest gap between two time ranges, in seconds, across which they count as one range. People write a whole day
@@ -34,7 +34,8 @@ const MIDNIGHT_GAP: i64 = 120;
 /// A time range in which a route may notify, in seconds since the start of the current day (UTC).
 type Window = Range<i64>;
 
-/// A cache of the results of [`missed_window`], by active intervals, mute intervals and `group_interval`.
+/// Remembers for which route settings the flushes can keep missing the route's active hours, as computed by
+/// [`missed_window`]. The key is a route's active intervals, mute intervals and `group_interval`.
 type Checked<'c> = HashMap<(&'c [String], &'c [String], Duration), Option<Duration>>;
 
 impl<'c> Lint<'c> {

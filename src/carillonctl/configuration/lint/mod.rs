@@ -198,8 +198,9 @@ impl Lint<'_> {
         }
     }
 
-    /// Warns of a time interval that has `times` in one list item and working days in another. It then matches if
-    /// either item does, although both were probably meant. Nights in one item and weekends in another get no warning.
+    /// Warns of a time interval that has `times` in one list item and working days in another. The author probably
+    /// meant "at these times on these days", but it means "at these times or on these days". Nights in one item and
+    /// weekends in another get no warning.
     fn time_intervals(&mut self, config: &Config, places: &[Place]) {
         let has_dates = |spec: &Spec| spec.days_of_month.is_some() || spec.months.is_some() || spec.years.is_some();
         let is_hours = |spec: &Spec| spec.times.is_some() && spec.weekdays.is_none() && !has_dates(spec);

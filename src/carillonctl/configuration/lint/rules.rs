@@ -17,9 +17,9 @@ impl Lint<'_> {
         }
     }
 
-    /// Warns of an inhibition rule without target matchers. A rule that has both source matchers and `equal` gets no
-    /// warning, since that is the usual way to mute all alerts of a host or cluster. Nor does a rule with only target
-    /// matchers, which is a usual way to mute them permanently.
+    /// Warns of an inhibition rule without target matchers. There is no warning if it has both source matchers and
+    /// `equal`, since that is the usual way to mute all alerts of a host or cluster. Missing source matchers alone get
+    /// no warning either, since that is a usual way to mute the targets permanently.
     fn missing_target(&mut self, rule: &InhibitRule, path: &str) {
         if !rule.target.is_empty() {
             return;

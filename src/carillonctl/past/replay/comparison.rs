@@ -25,13 +25,13 @@ use crate::{
 #[derive(Default)]
 pub struct Comparison {
     pub effects: Effects,
-    /// How many past firings of alerts were notified with the old configuration, but reach nobody with the new one. The
-    /// key is the values of the `--by` labels, and the reason.
+    /// Counts the past alert firings that the old configuration sends to somebody and the new one to nobody. There is
+    /// one count for each combination of `--by` label values and reason, such as "silenced".
     lost: BTreeMap<(String, String), usize>,
     /// How many past firings of alerts reach some integration with the old configuration, but not with the new one.
     partly_lost: usize,
-    /// One entry for each past firing that the new configuration notifies later than the old one: its longest extra
-    /// delay at any integration.
+    /// How much later the new configuration notifies than the old one, with one entry for each delayed alert firing. If
+    /// a firing is delayed at several integrations, the longest delay counts.
     delays: Vec<Duration>,
     /// How many past firings of alerts are notified with the new configuration, but not with the old one.
     added: usize,

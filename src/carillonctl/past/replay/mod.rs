@@ -159,9 +159,9 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
     Ok(files)
 }
 
-/// Returns the time range to simulate: `from` to `until`, widened on each side according to the route timers of
-/// `files`. Otherwise alerts that were firing already would look new, and the last alerts would look as if never
-/// notified.
+/// Returns the time range to simulate, which starts before `from` and ends after `until`. The margins depend on the
+/// route timers in `files`. Without them, alerts that were firing already would look new, and the last alerts would
+/// seem never to be notified.
 fn with_margins(files: &[Loaded], from: Time, until: Time) -> (Time, Time) {
     let longest = |of: fn(&Route) -> Duration| {
         let routes = files.iter().flat_map(|file| file.config.route.all_routes());

@@ -41,8 +41,9 @@ pub struct Played<'l> {
 }
 
 impl Played<'_> {
-    /// Explains why this configuration does not send the alert `firing` to an address that the old configuration
-    /// reached through `receiver`. `outlets` are this configuration's integrations with that address.
+    /// Returns a short reason, such as "silenced", why the new configuration does not send a past alert (`firing`) to
+    /// an address that used to get it. `receiver` sent there in the old configuration, and `outlets` are the new
+    /// integrations with that address.
     pub fn reason(&self, firing: &Firing, receiver: &str, outlets: &[Outlet<'_>]) -> String {
         let routes = self.router.targets(&firing.labels);
         let leading_there = routes.iter().filter(|route| outlets.iter().any(|one| *one.receiver == *route.receiver));
@@ -109,8 +110,8 @@ pub fn play<'l>(
     })
 }
 
-/// Records in `notified` the time of the notification `sent` for each firing alert in it, unless the same integration
-/// was notified of that firing before.
+/// Records in `notified` when an integration first heard of each firing alert in the notification `sent`. Repeated
+/// notifications about the same firing leave the recorded time unchanged.
 fn note_first(notified: &mut Notified, sent: &Sent) {
     let notification = &sent.notification;
 

@@ -34,7 +34,8 @@ struct Global {
 #[serde(default)]
 struct Alerting {
     alert_relabel_configs: Vec<Rule>,
-    /// The entries of `alertmanagers`, each of which may have its own `alert_relabel_configs`.
+    /// The `alerting.alertmanagers` list of Prometheus's configuration. Each entry may have its own
+    /// `alert_relabel_configs`.
     alertmanagers: Vec<Alerting>,
 }
 

@@ -27,8 +27,8 @@ use crate::{
     pipeline::Router,
 };
 
-/// Stands in for a receiver's name in the output of `diff` when the finding is about whichever paging receiver gets an
-/// alert first.
+/// The words that `diff` prints in place of a receiver's name when it reports that an alert's first page comes later or
+/// is muted. They mean whichever receiver pages first for that alert.
 const QUICKEST_PAGER: &str = "its quickest pager";
 const LOSES_PAGER: &str = "loses its pager: ";
 
@@ -93,8 +93,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Records in `effects` each of `alerts` that the new configuration no longer sends to its quickest paging
-    /// integration, or pages for more than `--max-delay` later.
+    /// Records in `effects` each of `alerts` for which the new configuration makes paging worse. Either the integration
+    /// that paged first no longer gets the alert, or the first page comes more than `--max-delay` later.
     pub fn add_paging(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let routes_of = |alert: &Labels| self.routes(alert, |side, route| self.pages(side, route));
         let mut known = HashMap::new();
@@ -127,9 +127,11 @@ impl<'c> Comparison<'c> {
         self.times(QUICKEST_PAGER, routes).into_iter().filter(|effect| effect.weight == Weight::Worse).collect()
     }
 
-    /// Whether an alert loses the pager that its old `route` led to, without a replacement. Only times at which no
-    /// other old route paged sooner count. An existing escalation with a longer `group_wait` is no replacement, however
-    /// soon it follows. `old` and `new` are all the alert's routes to pagers.
+    /// Whether the new configuration drops the paging integration that the old `route` sent an alert to, and nothing
+    /// replaces it. `old` and `new` are all of the alert's routes that page, in each configuration.
+    ///
+    /// An existing escalation route with a longer `group_wait` is no replacement. Hours in which another old route
+    /// paged sooner are ignored.
     fn is_lost_pager(&self, route: &Route, [old, new]: &Routes<'c>) -> bool {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let is_same_pager = |before: &Route, after: &Route| !pagers(0, before).is_disjoint(&pagers(1, after));
@@ -149,8 +151,9 @@ impl<'c> Comparison<'c> {
         before.gap(before.open(&[route]).as_deref(), covered.as_deref()).is_some()
     }
 
-    /// Reports each paging integration that the receiver of the old `route` has lost, provided that it keeps another
-    /// and gains none. The kept one is no replacement, because it is unknown which of two webhooks wakes somebody.
+    /// Reports the paging integrations that were removed from the receiver of the old `route`, if that receiver still
+    /// has another one and got no new one. For example, one of two webhooks was removed. That counts as a loss, because
+    /// it is unknown which of the two pages somebody.
     fn lost_integrations(&self, route: &Route, routes: &Routes<'c>) -> Vec<Effect> {
         let pagers = |side, route: &Route| self.pagers.of_receiver(side, &route.receiver);
         let own = pagers(0, route);
@@ -380,9 +383,9 @@ impl<'c> Comparison<'c> {
     }
 }
 
-/// Example alerts that take each route, for finding alerts that may share a group. The outer key is the configuration
-/// (0 is old, 1 is new) and the route's id. The inner key is the ids of the routes that the example takes to the same
-/// address in the other configuration.
+/// Example alerts for each route, used to find alerts that may share a group. The outer key is the configuration (0 is
+/// old, 1 is new) and the route's id. The inner map keeps one alert for each way in which the other configuration
+/// routes these alerts, given as a list of route ids.
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
 
 fn members<'c, 'a>(alerts: &'a BTreeSet<Labels>, routes_of: impl Fn(&Labels) -> Vec<Routes<'c>>) -> Members<'c, 'a> {

@@ -99,8 +99,8 @@ impl Derived {
     }
 }
 
-/// Filters `regions`, which hold each route with its set of alerts, by the predicate `count`. Index 0 of the arrays is
-/// the old configuration and 1 the new one, and `count` gets that index with the route.
+/// Returns the routes for which the predicate `count` is true, each with the set of alerts that it handles. In
+/// `regions` and in the result, index 0 is the old configuration and 1 the new one. The predicate gets that index too.
 fn filter_regions<'w, 'c>(
     regions: &'w [Vec<Region<'c>>; 2],
     count: impl Fn(usize, &Route) -> bool,
@@ -187,8 +187,9 @@ impl Search<'_> {
         all
     }
 
-    /// Searches `within` for an alert that takes the route of `region`, and none of the routes of `avoided`. Returns
-    /// `None` if there is no such alert, or if the search reaches its step limit, which sets `gave_up`.
+    /// Searches the set `within` for an alert that takes one route (`region`) but none of certain other routes
+    /// (`avoided`). Returns `None` if there is no such alert. If the search hits its step limit, it sets `gave_up` and
+    /// returns `None` too.
     fn find(&self, region: &Region<'_>, within: &AlertSet, avoided: &[&Region<'_>]) -> Option<AlertSet> {
         let mut open = vec![within.and(&region.matching)];
         for _ in 0..STEPS_MAX {
@@ -226,9 +227,9 @@ impl Search<'_> {
         sets.iter().filter_map(|set| self.find(region, set, &[])).collect()
     }
 
-    /// Searches for alerts that take the route of `region`, but no equally good route to the same address in the other
-    /// configuration, whose routes are `others`. There is one search for each aspect of "equally good", such as timers,
-    /// time intervals and grouping.
+    /// Searches for example alerts of one route (`region`) that the other configuration treats differently: they do not
+    /// reach the same address there, or only with longer timers, other time intervals, other grouping or the like.
+    /// `others` are the routes of that configuration. Each of these aspects gets its own search.
     fn differences(
         &self,
         region: &Region<'_>,
@@ -278,8 +279,8 @@ impl Search<'_> {
         old.iter().filter_map(|region| self.find(region, &region.matching, new)).collect()
     }
 
-    /// Searches for alerts that the new configuration no longer sends to their quickest paging integration, but at most
-    /// to slower ones. `old` and `new` have each configuration's routes that page, with their sets of alerts.
+    /// Searches for alerts that lose their first page with the new configuration, so that at most a later escalation is
+    /// left. `old` and `new` are each configuration's routes that page, with the sets of alerts that they handle.
     fn left_to_escalations(&self, [old, new]: &[Vec<&Region<'_>>; 2], comparison: &Comparison<'_>) -> Vec<AlertSet> {
         let pagers = |side, region: &Region<'_>| comparison.pagers.of_receiver(side, &region.route.receiver);
 
@@ -302,9 +303,8 @@ impl Search<'_> {
         found
     }
 
-    /// Searches for pairs of a target and a source alert that show the effect of the inhibition `rule`: it inhibits the
-    /// target, and none of `others` does. Returns at most one pair for each route in `regions`, whose target takes that
-    /// route.
+    /// Searches for example pairs of a target and a source alert in which `rule` inhibits the target, and no inhibition
+    /// rule in `others` does. For each route in `regions`, it looks for one pair whose target takes that route.
     fn pairs(&self, rule: &InhibitRule, others: &[Rule], regions: &[&Region<'_>]) -> Vec<(Labels, Labels)> {
         let space = &self.space;
         let rule = Rule::of(rule, space);

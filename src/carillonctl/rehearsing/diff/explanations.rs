@@ -6,9 +6,9 @@ use crate::{
     config::{Config, InhibitRule, Route},
 };
 
-/// Explains why `source` did not inhibit `alert` in the `old` configuration, if the reason is that both alerts matched
-/// both sides of a rule. Narrowing the rule ends that exemption, so it inhibits more. Returns an empty string in other
-/// cases.
+/// Explains a surprising new inhibition of `alert` by `source`. Two alerts that both match a rule's source and target
+/// matchers do not inhibit each other, so narrowing the rule can make it inhibit more. Returns an empty string if no
+/// rule of the `old` configuration exempted the two alerts in this way.
 pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     let has_spared = |rule: &InhibitRule| {
         let match_both_sides = [alert, source].iter().all(|it| rule.source.matches(it) && rule.target.matches(it));
@@ -23,8 +23,8 @@ pub fn lost_exemption(old: &Config, alert: &Labels, source: &Labels) -> String {
     )
 }
 
-/// Returns a line that says that a newly inhibited alert used to page somebody through `route`. It adds what to do if
-/// the alert is only an example that `diff` has generated, and never occurs.
+/// Returns a line for the output of `diff` that names the `route` through which a newly inhibited alert used to page
+/// somebody. The alert may be a generated example, so the line also advises what to do if no such alert exists.
 pub fn paging_route(old: &Config, route: &Route) -> String {
     let path = path_to(route, &old.route).unwrap_or_default();
     let matchers = if route.matchers.is_empty() { String::new() } else { format!(" {}", route.matchers.as_written()) };

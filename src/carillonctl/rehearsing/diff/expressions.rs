@@ -35,8 +35,8 @@ pub fn values<'c>(
     (all, incomparable)
 }
 
-/// Returns label values that each match another subset of the regular expressions in `old` and `new`, or `None` if the
-/// expressions are too large.
+/// Returns example label values that tell the regular expressions in `old` and `new` apart: no two values match exactly
+/// the same expressions. Returns `None` if the expressions are too large to compare.
 fn distinguishing(old: &BTreeSet<String>, new: &BTreeSet<String>) -> Option<Vec<String>> {
     let all = Vec::from_iter(old.union(new).map(String::as_str));
     if let Some(values) = re2::distinguishing(&all) {

@@ -62,8 +62,9 @@ impl<'c> Fallbacks<'c> {
         derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
     }
 
-    /// Records in `effects` each of `alerts` whose failed delivery would no longer be reported. Its old integration had
-    /// a route for `NotificationUndelivered` and is gone, and the replacement has no such route.
+    /// Records in `effects` each of `alerts` whose failed delivery nobody would hear of any more. Carillon reports a
+    /// failing integration by the alert `NotificationUndelivered`, but only if a route matches that alert. This finds
+    /// integrations that had such a route, and were replaced by one that has none.
     pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let is_watched = |side: usize, one: &Watched| !self.destinations.routes(side, &alarm_of(one)).is_empty();
         let [before, after] = &self.possible;

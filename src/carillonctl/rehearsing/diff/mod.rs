@@ -335,8 +335,9 @@ fn of_alerts_file(path: &Path) -> Result<Vec<Labels>, CtlError> {
     Ok(entries.iter().map(|(Entry::Alert { labels } | Entry::Labels(labels))| parse::labels(labels)).collect())
 }
 
-/// Returns the names of the changed settings of each receiver. These are the changed keys of integrations that both
-/// configurations have, and the keys of a route's `labels` that change for one of `alerts`.
+/// Returns, for each receiver, the names of the settings that the new configuration changes, such as
+/// `slack_configs[0].title`. Added and removed integrations are left out. A key of a route's `labels` is included if it
+/// changes for one of `alerts`.
 fn changed_settings<'c>(
     destinations: &'c Destinations<'c>,
     alerts: &BTreeSet<Labels>,

@@ -107,8 +107,8 @@ fn ranks(config: &Config, receiver: &str) -> Vec<Rank> {
     integrations.map(|integration| Rank::of(integration.kind)).collect()
 }
 
-/// Whether an integration is only a side channel, such as a chat, because its receiver has or had an integration that
-/// is more likely to page. It then never counts as a pager, even if the receiver loses the real one.
+/// Whether an integration is only a side channel, such as a chat beside a paging service in the same receiver. `diff`
+/// never treats a side channel as paging somebody, even if the new configuration removes the paging service.
 fn is_mere_copy(configs: [&Config; 2], [old, new]: &Destination<'_>) -> bool {
     let is_outranked = |side: usize, outlet: &Outlet<'_>| {
         ranks(configs[side], outlet.receiver).into_iter().any(|rank| rank > Rank::of(outlet.integration.kind))

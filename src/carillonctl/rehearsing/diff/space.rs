@@ -27,8 +27,8 @@ pub struct Label<'c> {
     words: Range<usize>,
 }
 
-/// The finite universe in which `diff` searches for example alerts: every combination of a few chosen values for each
-/// label.
+/// All example alerts that `diff` can generate. Each label gets a few candidate values, and every combination of these
+/// values is one alert.
 pub struct AlertSpace<'c> {
     pub labels: Vec<Label<'c>>,
     everything: AlertSet,
@@ -71,11 +71,10 @@ impl Label<'_> {
 }
 
 impl<'c> AlertSpace<'c> {
-    /// Builds the universe of example alerts from the labels and values that `matchers` mention.
+    /// Chooses the labels and label values that example alerts can have, starting with those that `matchers` mention.
     ///
-    /// `further` offers more values for each label. One is taken only if no value so far satisfies the same matchers.
-    /// For the labels in `compared`, which are the `equal` labels of inhibition rules, two values may satisfy the same
-    /// ones.
+    /// `further` has extra candidate values for each label. A candidate is skipped if a chosen value already satisfies
+    /// the same matchers. The labels in `compared`, the `equal` labels of inhibition rules, may have two such values.
     pub fn of(matchers: &[&'c Matcher], further: &BTreeMap<&str, Vec<String>>, compared: &BTreeSet<&'c str>) -> Self {
         let mut by_name: BTreeMap<&str, Vec<String>> =
             compared.iter().copied().chain(["alertname"]).map(|name| (name, Vec::new())).collect();

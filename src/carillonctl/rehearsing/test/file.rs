@@ -190,8 +190,8 @@ pub struct Span {
 #[derive(Clone, Debug)]
 pub enum Alerts {
     Count(u64),
-    /// The alerts that a notification is expected to list, as one label set each. Every set must be a subset of the
-    /// labels of a different alert.
+    /// The alerts that a notification is expected to list, each described by some of its labels. Each description must
+    /// match a different alert of the notification.
     Sets(Vec<Pairs>),
 }
 

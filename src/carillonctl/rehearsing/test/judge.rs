@@ -165,8 +165,8 @@ pub fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, M
     }
 }
 
-/// Renders the messages of `all`, the notifications of a test run, and stores the text in those that the test checks
-/// with `contains`. Returns a line for each distinct error of a message that cannot be built.
+/// Renders the message of each notification that a test run has sent (`all`). If the test checks a notification's text
+/// with `contains`, the text is stored in that notification. Returns a line for each distinct rendering error.
 async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
     let renderer = Renderer::of(loaded)?;
