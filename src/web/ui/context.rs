@@ -66,8 +66,8 @@ impl<'a> Context<'a> {
         self.handles.shadow.as_deref()
     }
 
-    /// Returns the wording `real`, or `shadow` if this node is a shadow, which follows an Alertmanager and sends
-    /// nothing.
+    /// Chooses between two wordings: `real` on a normal node, and `shadow` in shadow mode. In that mode the node runs
+    /// beside an Alertmanager for comparison, and sends no notifications.
     pub fn or_shadow(&self, real: &'static str, shadow: &'static str) -> &'static str {
         if self.shadow().is_some() { shadow } else { real }
     }

@@ -40,7 +40,8 @@ pub(super) use push_html;
 pub struct Html {
     markup: String,
     text: String,
-    /// Whether [`Self::push_format`] is between a `<` and its `>`. What is pushed there is left out of `text`.
+    /// Whether the markup appended so far ends inside a tag, after a `<` and before its `>`. Anything appended there is
+    /// left out of the plain-text version.
     is_in_tag: bool,
 }
 
@@ -119,7 +120,8 @@ impl Html {
         }
     }
 
-    /// Appends the plain-text version of what [`visible`] writes.
+    /// Appends `text` to the plain-text version only. Characters that `is_visible` rejects are written as escapes, as
+    /// [`visible`] does for the markup.
     fn push_visible_text(&mut self, text: &str, is_visible: fn(char) -> bool) {
         if is_printable_ascii(text) {
             return self.push_text(text);

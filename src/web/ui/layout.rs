@@ -37,13 +37,14 @@ pub struct Layout {
     pub health: Health,
     /// Whether this node reaches at most half of its cluster.
     pub is_cut_off: bool,
-    /// If this node is a shadow: the URL of the Alertmanager that it follows, and the state of the comparison.
+    /// Set in shadow mode, in which this node sends nothing and compares its decisions with an Alertmanager's. Holds
+    /// the URL of that Alertmanager and the state of the comparison.
     pub shadow: Option<(String, ShadowStatus)>,
     pub login: Option<String>,
     pub read_only: bool,
     pub token: String,
-    /// The hosts from which the server accepts forms over plain HTTP as same-origin, separated by spaces. `proxied.js`
-    /// reads them.
+    /// The host names, separated by spaces, that count as this server's own in the CSRF check of a form posted over
+    /// plain HTTP. `proxied.js` reads them.
     pub hosts: String,
     /// Whether the page includes `add_slash.js`, which adds a missing trailing slash to the URL. A proxy that strips
     /// the prefix `/am` also serves the start page at `/am`, where relative links would miss the prefix. Only the

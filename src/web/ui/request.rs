@@ -25,14 +25,16 @@ pub struct PageRequest {
     pub root: &'static str,
     /// The CSRF token for the page's forms.
     pub token: String,
-    /// The hosts from which the server accepts a form over plain HTTP as same-origin, separated by spaces.
+    /// The host names, separated by spaces, that count as this server's own in the CSRF check of a form posted over
+    /// plain HTTP.
     pub hosts: String,
     /// Whether the path ends in `/`. Behind a proxy, the browser's URL may still lack that slash.
     pub is_start_page: bool,
 }
 
 impl PageRequest {
-    /// Starts the relative URL of `path`, which is given from the start page.
+    /// Starts building a link from the current page to `path`, such as `silences`. `path` is relative to the UI's start
+    /// page.
     #[must_use]
     pub fn to(&self, path: &str) -> UrlBuilder {
         UrlBuilder::new(format!("{}{path}", self.root))

@@ -33,7 +33,8 @@ use crate::{
 
 /// The maximum number of label values that are compared to correct a typo.
 const VALUES_MAX: usize = 2_000;
-/// The maximum number of expired heartbeats (alerts that should always fire) that the warning about them lists.
+/// The maximum number of heartbeats that are named in the warning that heartbeats have expired. A heartbeat is an alert
+/// that should always fire.
 const HEARTBEATS_MAX: usize = 3;
 
 #[derive(Template)]
@@ -199,8 +200,8 @@ pub fn heartbeats_ran_out(writer: &RowWriter<'_>, layout: &Layout, members: &[Me
     Some(verdict(" w", Icon("wait", "warn"), html!("{} Alerts may be missing.", Shown(&title)), &body))
 }
 
-/// Suggests quotes if a bare word follows an unquoted value, as in `team=db disk`. It is for a filter that matches
-/// nothing, and looks only at the filter's text.
+/// Returns a hint to quote a value with spaces, if a bare word follows an unquoted value, as in `team=db disk`. The
+/// hint is shown when the filter matches no alert, and depends only on the filter's text.
 pub fn quoting_hint(writer: &RowWriter<'_>) -> Option<Html> {
     let RowWriter { query, request, .. } = *writer;
     if query.filter.words().is_empty() {
@@ -301,8 +302,8 @@ fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
     Unmatched { shown, without: Some((href, number(others.len()))), meant: typo_correction(writer, index, &others) }
 }
 
-/// Suggests a correction of the filter's term at `index`, as a link and its number of alerts. `alerts` are those that
-/// the other terms match.
+/// Suggests a fix for a probable typo in the filter's term at `index`. Returns a link to the corrected list, and the
+/// number of alerts in that list. `alerts` are the alerts that match the rest of the filter.
 fn typo_correction(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
     let items = &writer.query.filter.items;
     let (_, Item::Matcher(typed)) = &items[index] else { return None };

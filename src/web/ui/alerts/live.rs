@@ -37,11 +37,11 @@ use crate::{
     },
 };
 
-/// The maximum number of ids read from one query parameter. It is more than a page shows, and few enough for the URL
-/// limits of proxies.
+/// The maximum number of alert or group ids that a browser can list in one query parameter when it asks for a live
+/// update. That is more than a page shows, and few enough for the URL limits of proxies.
 const NAMED_MAX: usize = 400;
-/// The maximum number of alerts for which the counts by label are updated live. In a longer list they stay as the page
-/// was loaded, because they would double the cost of an update.
+/// The maximum number of alerts for which live updates refresh the counts per label value above the list. A longer list
+/// keeps the counts that it was loaded with, because recounting would double the cost of an update.
 const FACETS_ALERTS_MAX: usize = 2_000;
 
 #[derive(Template)]
@@ -74,7 +74,8 @@ struct LiveGroup {
     /// Whether the group's header line summarizes only the alerts that have a row in the browser, rather than all
     /// alerts of the group.
     is_of_rows: bool,
-    /// Updates for those alerts of the group that already have a row in the browser, even if under another group.
+    /// Updates for the group's alerts that the browser already shows. That includes alerts that it still shows under
+    /// another group.
     alerts: Vec<LiveAlert>,
     /// The number of all alerts in the group.
     size: usize,
@@ -84,7 +85,7 @@ struct LiveHead {
     line: Line,
     is_firing: bool,
     since: Moment,
-    /// The text of the link below a group that says how many of its alerts have no row on the page.
+    /// The text of the link at the bottom of a group. It counts the group's alerts that have no row on the page.
     beyond: String,
     actions: Html,
     why: String,
@@ -105,7 +106,7 @@ struct LiveAlert {
 /// The groups and alerts that the browser shows.
 struct Shown {
     groups: HashSet<Fingerprint>,
-    /// The ids of the groups for which the browser has reported all the alert rows that it shows.
+    /// The ids of the groups whose rows the browser has listed completely in its request for a live update.
     with_rows: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
 }

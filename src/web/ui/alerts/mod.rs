@@ -39,8 +39,8 @@ use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatche
 
 /// The maximum number of alerts for which all groups start open.
 const SHORT_LIST_MAX: usize = 50;
-/// In a long list of alerts, only groups of critical alerts start expanded. This limits their total number of rows, so
-/// that the first screen still shows many groups.
+/// The maximum total number of rows in the groups that start expanded in a long list of alerts. Only groups of critical
+/// alerts do so. The limit leaves room for many groups on the first screen.
 const CRITICAL_ROWS_MAX: usize = 10;
 /// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
 const TABLE_LABELS_WIDTH: usize = 31;
@@ -71,7 +71,7 @@ struct AlertsPage<'a> {
     wall_toggle: String,
 }
 
-/// The filter bar.
+/// The data of the bar above the list of alerts: the filter's input, the choice of receiver, and links to the views.
 struct Bar {
     field: FilterField,
     receivers: Receivers,
@@ -101,12 +101,13 @@ struct List {
 /// The section of groups without active or acknowledged alerts.
 struct Suppressed {
     groups: Vec<GroupView>,
-    /// URL and text of the link to the groups that were left out.
+    /// The URL and text of the link to the suppressed groups that do not fit on the page.
     more: Option<(String, String)>,
 }
 
 struct Table {
-    /// Each row with its cell for notifications.
+    /// The rows of the table view, each with its status cell. That cell shows the state of the alert's notifications,
+    /// or why the alert is suppressed.
     rows: Vec<(RowView, Html)>,
     sort: Sort,
     by_name: String,

@@ -33,8 +33,8 @@ const FACET_WIDTH: usize = 64;
 const SAMPLE: usize = 500;
 /// The labels by which the overview prefers to count alerts, best first, because people often filter by them.
 const PREFERRED: [&str; 7] = ["team", "cluster", "env", "environment", "namespace", "service", "alertname"];
-/// The maximum number of alerts of each of the severities critical and high that are passed to the page's script. It
-/// compares them between updates to detect new alerts.
+/// The maximum number of critical alerts, and separately of high ones, that are reported to the page's script. The
+/// script compares these lists between updates to detect new alerts.
 const NEWEST_MAX: usize = 50;
 
 /// The headlines and counts above the list, for `sum.html`, `facets.html` and `critical.html`.
@@ -45,7 +45,8 @@ pub struct Overview {
     /// if no such caveat is needed.
     pub scope: &'static str,
     pub severities: Vec<CountLink>,
-    /// Only a limited number of severities get their own count. This text counts the alerts of all remaining ones.
+    /// A text that counts the alerts whose severity has no count of its own. The overview counts only a limited number
+    /// of severities separately.
     pub other_severities: Option<String>,
     /// The count of acknowledged alerts, which are included in those that fire.
     pub acknowledged: Option<CountLink>,
@@ -76,7 +77,8 @@ pub struct Facet {
 /// The newest active alerts of one severity level.
 pub struct Newest {
     pub alerts: Vec<SeriousAlert>,
-    /// If the list of newest alerts was truncated, the start of the newest omitted alert, in milliseconds since 1970.
+    /// The start time of the newest alert that did not fit into this list, in milliseconds since 1970. `None` if all
+    /// alerts fit.
     pub cutoff: Option<i64>,
 }
 
@@ -185,7 +187,8 @@ fn newest(members: &[Member<'_>], level: Level) -> Newest {
     Newest { alerts: alerts.collect(), cutoff: active.get(NEWEST_MAX).map(|member| member.since()) }
 }
 
-/// Labels that split the alerts well: most alerts have them, no value covers nearly all, and values repeat.
+/// Chooses the labels by whose values the overview counts the alerts `members`. A label is suitable if most alerts have
+/// it, its values repeat, and no single value covers nearly all alerts.
 fn facet_names<'s>(members: &[Member<'s>]) -> Vec<&'s str> {
     if members.len() < FACETS_FROM {
         return Vec::new();

@@ -30,20 +30,21 @@ use crate::{
 
 /// The maximum number of concurrent streams. Hidden browser tabs close their streams, except in wall-screen mode.
 const LISTENERS_MAX: usize = 256;
-/// The time between two checks for changes. With many alerts, [`CHECK_INTERVAL_LARGE`] applies instead.
+/// How often the server checks whether alerts or deliveries have changed, in order to tell open pages. With many
+/// alerts, [`CHECK_INTERVAL_LARGE`] applies instead.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL_LARGE: Duration = Duration::from_secs(5);
 /// How often the dispatcher's change counter is read. A new or resolved alert changes the counter, and open pages are
 /// then told before the next regular check for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The minimum wait before a changed alert may trigger a check for page updates ahead of the regular interval. The
-/// actual wait grows with the number of alerts, which bounds the CPU time of these checks.
+/// The minimum pause after an early check for page updates, before the next early one. A check is early if a changed
+/// alert triggers it ahead of the regular interval. The pause grows with the number of alerts, to bound CPU time.
 const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
 const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
-/// The maximum number of alerts for which a changed annotation causes an event. Among more alerts, some text changes
-/// all the time, so pages get new texts only when they poll.
+/// Up to this number of alerts, a changed annotation makes the server tell open pages to update. With more alerts some
+/// annotation changes all the time, so pages get new annotations only when they poll.
 const TEXTS_WATCHED_MAX: usize = 2_000;
-/// The number of checks that find no change in the alerts, after which the event streams get a keep-alive.
+/// The event streams get a keep-alive after this many consecutive checks have found no change in the alerts.
 const IDLE_CHECKS_MAX: u32 = 5;
 
 /// The first event of a stream. It sets the reconnection delay in milliseconds, and makes the page fetch what it has
@@ -181,8 +182,8 @@ async fn watch(listeners: Listeners) {
     }
 }
 
-/// Sleeps until it is time to check for page updates again: for the regular interval, or for as little as `gap` if the
-/// dispatcher's change counter no longer equals `change_count`. Returns whether the counter differs.
+/// Sleeps until the next check for page updates, normally for the regular interval. If the dispatcher's change counter
+/// moves away from `change_count`, the sleep ends early, but not before `gap`. Returns whether it has moved.
 async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: Duration) -> bool {
     let interval = if listeners.cache.is_large() { CHECK_INTERVAL_LARGE } else { CHECK_INTERVAL };
     let mut waited = Duration::ZERO;

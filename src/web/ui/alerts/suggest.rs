@@ -251,8 +251,8 @@ impl<'s, T, F: Fn(&Labels) -> T> PerNameSet<'s, T, F> {
     }
 }
 
-/// Returns the most frequent labels that match `typed`, the text that the user is typing. Only every `step`th alert is
-/// examined, and it counts only if it matches the filter of `query`.
+/// Counts the labels that could complete `typed`, the user's unfinished input, and returns the most frequent ones. Only
+/// alerts that match `query` count. `step` is the sampling interval: 10 examines every tenth alert.
 fn counted<'s>(snapshot: &'s Snapshot, query: &ListQuery, typed: &Typed<'s>, step: usize) -> Vec<Counts<'s>> {
     let alerts = snapshot.alerts.iter().step_by(step);
     let mut pairs = Tally::default();

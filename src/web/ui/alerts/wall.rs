@@ -35,7 +35,8 @@ type Rank = u16;
 #[derive(Default)]
 pub struct Wall {
     pub tiles: Vec<Tile>,
-    /// The number of text lines in all tiles that stand for active critical alerts. These lines are always shown.
+    /// The number of text lines on the wall screen that show active critical alerts. They are never hidden for lack of
+    /// space.
     pub urgent: usize,
     /// The number of all firing alerts, including those whose tile is not rendered.
     pub total: usize,
@@ -50,15 +51,14 @@ impl Wall {
 
 pub struct Tile {
     pub class: String,
-    /// The values of the grouping's labels.
+    /// The tile's title: the values of the labels by which the wall screen groups alerts.
     pub title: Vec<String>,
     pub lines: Vec<Line>,
     /// The number of the tile's alerts, including those whose line is not rendered.
     pub total: usize,
     /// The tile's position on the screen.
     position: usize,
-    /// The severity rank of the most severe alert whose name the tile omits for lack of space. `None` if it omits no
-    /// name.
+    /// How severe the worst alert is whose name did not fit into this tile. `None` if all alert names fit.
     unnamed: Option<Rank>,
 }
 
@@ -77,8 +77,8 @@ impl Tile {
     }
 }
 
-/// A line of a tile. It stands for the alerts of one name and severity, or for one alert if the name is in the tile's
-/// title.
+/// One line of text in a tile of the wall screen. It normally summarizes the alerts that share a name and severity. If
+/// the tile's title already shows the alert name, each alert gets its own line.
 pub struct Line {
     pub mark: Html,
     pub name: String,
@@ -167,9 +167,9 @@ fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
     keys.into_iter().map(|(.., position)| position).collect()
 }
 
-/// Numbers the lines of all `tiles` by their priority for screen space, and marks those that are visible at first.
-/// Returns the number of lines with active critical alerts; `lines_per_tile` limits only the other lines. `tiles` must
-/// be ordered by [`by_need`].
+/// Gives each text line of the wall screen's `tiles` a priority for screen space, and marks the lines that start
+/// visible. `tiles` must be ordered by [`by_need`]. Returns the number of lines with active critical alerts, which are
+/// exempt from the limit `lines_per_tile`.
 fn give_turns(tiles: &mut [Tile], lines_per_tile: usize) -> usize {
     let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
     for (tile_index, tile) in tiles.iter_mut().enumerate() {
@@ -208,7 +208,8 @@ fn tile(grouping: &[String], members: &[&Member<'_>], position: usize, now: Time
     }
 }
 
-/// Builds a line for each alert name and severity. Also returns the rank of the first line that is left out, if any.
+/// Builds the text lines of one wall-screen tile, one for each combination of alert name and severity. If not all lines
+/// fit, also returns the severity rank of the first omitted one.
 fn lines_by_name(members: &[&Member<'_>], now: Time) -> (Vec<Line>, Option<Rank>) {
     let parts = in_parts(members, |member| (subject(member), &member.alert.severity));
     let lines = parts.iter().take(SENT_MAX).map(|same| {

@@ -51,8 +51,8 @@ pub fn confirmation_url(request: &PageRequest, change: Change, ids: &[SilenceId]
     confirmation_url_with(request, change, ids, None, ids.iter().map(|id| ("id", id.to_string())))
 }
 
-/// Like [`confirmation_url`], but falls back to the Why page of `alert`. A user who acknowledges from a notification
-/// thus lands where the runbook is.
+/// Returns the URL of the page that confirms a change of silences: the page that the user came from, or else the Why
+/// page of `alert`. A user who acknowledges from a notification thus lands on the page with the runbook.
 pub fn confirmation_url_at_alert(
     request: &PageRequest,
     change: Change,
@@ -97,8 +97,8 @@ fn confirmation_url_with(
     }
 }
 
-/// Returns the changed silences that the URL of a confirmation page identifies. For a large batch, the URL has only the
-/// first id, the last id and the count, so the batch is found by author and time.
+/// Returns the silences that were just changed, as the URL of the confirmation page identifies them. If many were
+/// changed at once, the URL has only the first id, the last id and a count. The rest are found by author and time.
 fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
     let ids = request.query.all("id").chain(former::ids(request)).take(SILENCES_MAX);
     let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();

@@ -34,8 +34,8 @@ pub fn parse(text: &str) -> Option<(&str, Window)> {
     Some((parts.next()?, Window { starts_at, ends_at }))
 }
 
-/// Parses the `was` value `text` into the silence and its former times. Returns `None` unless the silence is expired,
-/// can be edited, and has a former end in the future.
+/// Parses `text`, a URL parameter of the form `ID.START.END`, into an expired silence and the times that it had before.
+/// Returns `None` if Undo cannot restore the silence: it is not expired, cannot be edited, or would have ended by now.
 pub fn expired(silences: &Silences, request: &PageRequest, text: &str) -> Option<(Arc<Silence>, Window)> {
     let (id, times) = parse(text).filter(|(_, times)| times.ends_at > request.time.now)?;
     let (silence, state) = silences.get(id)?;

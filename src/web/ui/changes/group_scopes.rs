@@ -24,11 +24,11 @@ use crate::web::ui::{
 const VALUES_MAX: usize = 32;
 
 pub struct GroupScopes<'s> {
-    /// The alerts of the group that the list showed. If the user may silence only some of them, the others are left
-    /// out.
+    /// The alerts to silence: those that the list of alerts showed in this group. If the user has the right to silence
+    /// only some of them, only those are included.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The editor's matchers for the extent of the silence that the user has chosen. `None` for the choice "Only these
-    /// alerts", and blank until the user has chosen.
+    /// The editor's matchers for the user's choice of how widely to silence the group. Blank until the user has chosen,
+    /// and `None` for the choice "Only these alerts".
     pub lines: Option<Lines>,
     pub scopes: Vec<Scope>,
     pub lead: Html,
@@ -101,8 +101,8 @@ impl<'s> GroupScopes<'s> {
     }
 }
 
-/// Returns the group `id` of the list of alerts. If `only` is given, just the alerts whose ids it lists are kept. If
-/// the user may silence some of those alerts, the remaining ones are left out too.
+/// Returns the group `id` of the list of alerts, reduced to the alerts to be silenced. `only`, if given, lists the ids
+/// of the alerts to keep. Alerts that the user may not silence are dropped too, unless that would drop them all.
 fn shown_group<'s>(cx: &Context<'s>, query: &ListQuery, id: u64, only: Option<&str>) -> Option<ListGroup<'s>> {
     let groups = grouping::groups(query, cx.snapshot, &grouping::matching(&query.filter, cx.snapshot));
     let mut group = groups.into_iter().find(|group| group.id.0 == id)?;

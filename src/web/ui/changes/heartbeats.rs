@@ -1,4 +1,5 @@
-//! Warns before a change stops the notifications of a heartbeat.
+//! Warns before a silence stops the notifications of a heartbeat, an alert that always fires to prove that alerting
+//! works.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +13,8 @@ use crate::{
     },
 };
 
-/// Returns a warning that names the heartbeats among `alerts`, or `None` if there are none. `change` is the subject of
-/// its sentence, such as "This silence".
+/// Returns a warning if `alerts`, which are about to be silenced, include heartbeats (alerts that should always fire).
+/// The warning names the heartbeats, and uses `change`, such as "This silence", as its grammatical subject.
 pub fn warning(cx: &Context<'_>, alerts: &[&ShownAlert], change: &str) -> Option<Html> {
     let expected = Expectations::of(&cx.config.route);
     let expected: BTreeSet<&str> = expected.names().collect();

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// The maximum number of lines that are read from one form.
+/// The maximum number of matchers that are read from one submitted form of the silence editor.
 const LINES_MAX: usize = 200;
 
 /// One matcher of the editor, with a checkbox that turns it on or off.
@@ -72,8 +72,9 @@ impl Line {
         self.op.as_str()
     }
 
-    /// Renders this matcher in the style of a label, with a long list of alternatives shortened to its first two. `all`
-    /// are the form's matchers, whose label names the special matcher "no further labels" need not repeat.
+    /// Renders this matcher in the style of a label. A long list of alternative values is cut to the first two. `all`
+    /// has all matchers of the form, so that the matcher "no further labels" can omit the label names that they already
+    /// show.
     pub fn shown(&self, all: &Lines) -> Html {
         if self.limits_label_names() {
             return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
@@ -163,7 +164,7 @@ impl Lines {
         self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
     }
 
-    /// Returns the index from which all lines are unticked. The page folds those lines.
+    /// Returns the index that follows the last ticked matcher. The editor collapses the matchers from there on.
     pub fn folded_from(&self) -> usize {
         self.0.iter().rposition(|line| line.on).map_or(self.0.len(), |last| last + 1)
     }

@@ -33,7 +33,7 @@ pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
     set_times(cx, silences, id, Change::Extended, later).await
 }
 
-/// Moves a repeated silence that has not begun to its following window.
+/// Handles the Skip button: moves the pending, repeating silence `id` to the following occurrence in its schedule.
 pub async fn skip(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
     let following = |old: &Silence| {
         if old.state(cx.request.time.now) != State::Pending {

@@ -45,8 +45,8 @@ pub fn draft_of(silence: &Silence) -> Draft {
     }
 }
 
-/// Saves `draft`, and returns the silence's id. For a repeated silence that begins at once, it also returns the id of
-/// the next window, which Undo has to expire too.
+/// Saves `draft` as a silence, and returns its id. If the silence repeats and is active at once, its next occurrence is
+/// a second, pending silence. That id is returned too, because Undo has to expire both.
 pub async fn set(silences: &Silences, draft: Draft, user: &User) -> Result<Vec<SilenceId>, SetError> {
     let schedule = Schedule::parse(&draft.comment).ok().flatten().map(|(schedule, _)| schedule);
     let id = silences.set(draft, user).await?;

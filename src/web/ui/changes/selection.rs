@@ -29,8 +29,8 @@ pub struct Scope {
     pub text: String,
     /// The URL of the editor with this scope chosen.
     pub href: String,
-    /// The indices of the editor's matchers that this choice ticks, separated by spaces, so that the page's script can
-    /// apply it in place. `None` if the choice needs another form to be loaded.
+    /// The matchers that this button ticks in the editor, as indices separated by spaces. With them the page's script
+    /// applies the choice without a reload. `None` if the choice needs a different form.
     pub ticks: Option<String>,
     pub is_chosen: bool,
 }
@@ -227,7 +227,7 @@ fn mixes_values(selected: &[&ShownAlert]) -> bool {
     values.values().map(BTreeSet::len).try_fold(1, usize::checked_mul) != Some(kinds.len())
 }
 
-/// The number of alerts that match all of `lines`.
+/// Returns the number of current alerts that match all the editor's matchers in `lines`.
 pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> usize {
     let matchers = compiled(cx, lines);
     let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));

@@ -68,8 +68,8 @@ struct ClusterPage {
 #[derive(Template)]
 #[template(path = "order.html")]
 struct Order {
-    /// The names of the nodes in the order in which they would notify. A node has a badge if it has announced that it
-    /// is sending or about to send.
+    /// The cluster's nodes in the order in which they would notify, each as name and badge. The badge marks a node that
+    /// has told its peers that it is sending this notification, or is about to.
     nodes: Vec<(Html, Html)>,
     state: Html,
 }
@@ -149,7 +149,8 @@ fn failing_note(cx: &Context<'_>) -> Option<Html> {
         .then(|| html!("<b>Notifications to <a href=\"{}\">{}</a> fail.</b>", href, receivers))
 }
 
-/// Returns a warning if a peer's host name resolves to no address. It may stand for nodes that this node does not know.
+/// Returns a warning if a configured peer host name resolves to no address. The cluster may then have nodes that this
+/// node has not discovered.
 fn discovery_note(cluster: &ClusterStatus) -> Option<Html> {
     let name = cluster.setup.names.iter().find(|name| name.addresses == 0)?;
     Some(html!("<b>The peer {} has no address</b>, so nodes may be missing here.", bdi(&name.host)))

@@ -37,7 +37,7 @@ pub struct Matrix {
 #[derive(Debug)]
 pub struct Row {
     pub name: Html,
-    /// Why the node has no report; shown instead of the cells.
+    /// Why it is not known which peers this row's node reaches. The text is shown instead of the row's cells.
     pub no_report: Option<String>,
     pub cells: Vec<Cell>,
 }
@@ -48,12 +48,12 @@ pub struct Cell {
     pub content: Html,
 }
 
-/// How one node sees another.
+/// One cell of the reachability matrix: what the row's node reports about the column's node.
 #[derive(Clone, Copy)]
 enum Pair<'o> {
     Itself,
     Known(&'o SeenPeer),
-    /// The node does not know that the other one exists.
+    /// The row's node does not have the column's node in its list of peers.
     Unknown,
 }
 
@@ -131,8 +131,8 @@ fn pair<'o>(from: &str, sees: &'o [SeenPeer], to: &str) -> Pair<'o> {
 }
 
 impl Matrix {
-    /// Builds the matrix from `all` reports. With `only_faults`, healthy rows and columns are left out and only
-    /// counted.
+    /// Builds the table of which node reaches which. `all` has each node's report on its peers. With `only_faults`,
+    /// healthy rows and columns are left out and only counted.
     pub fn of(all: &[ReachabilityReport], cluster: &ClusterStatus, only_faults: bool) -> Self {
         let reports = Reports::of(all);
         let mut rows = BTreeSet::new();

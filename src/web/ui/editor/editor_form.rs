@@ -184,8 +184,8 @@ impl Form {
         form
     }
 
-    /// Whether the user still has to choose how widely to silence, such as only these alerts or their whole group,
-    /// before the form is shown.
+    /// Whether the editor must first ask how widely to silence, for example only the listed alerts or their whole
+    /// group. The form is shown once the user has chosen.
     pub fn needs_scope(&self) -> bool {
         !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
     }

@@ -211,8 +211,8 @@ pub async fn save(
     }
 }
 
-/// Creates a copy of `draft` that matches exactly one alert, for each of `alerts`. After an error, `alerts` is left
-/// with those that were not saved.
+/// Saves a separate silence for each of `alerts`. Each is a copy of `draft` that matches only its alert. After an
+/// error, `alerts` keeps only the alerts that got no silence.
 async fn save_each(
     cx: &Context<'_>,
     silences: &Silences,

@@ -67,8 +67,8 @@ pub struct Times {
 /// The alerts that the form matches and the effect of each line, from one pass over all alerts.
 struct Tally<'s> {
     matching: Vec<&'s ShownAlert>,
-    /// For each matcher of the form, a count that shows its effect. For a ticked matcher, these are the alerts that it
-    /// alone excludes. For an unticked one, these are the matching alerts that would remain if it were ticked.
+    /// For each matcher of the form, a number of alerts that shows its effect. A ticked matcher counts the alerts that
+    /// only it excludes. An unticked one counts the alerts that the silence would still match if it were ticked.
     by_line: Vec<usize>,
 }
 
@@ -335,8 +335,8 @@ fn listed<'l>(alert: &'l ShownAlert, names: &Names<'l>) -> (Html, Html, Html) {
     (alert.severity.mark(), html!("<bdi>{}</bdi>", Breakable(name)), names.html(alert.labels()))
 }
 
-/// Suggests label values of firing alerts that contain the value of the `=` `matcher`. Returns `None` if there are
-/// none, or if an alert has exactly that value.
+/// Suggests completions for the value of an `=` matcher: label values of firing alerts that contain it, such as `db-1`
+/// for `db`. Returns `None` if no label value contains it, or if an alert has exactly that value.
 fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<Html> {
     if matcher.op() != MatchOp::Equal || matcher.value().is_empty() {
         return None;

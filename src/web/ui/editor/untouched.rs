@@ -5,19 +5,21 @@
 
 use std::collections::BTreeMap;
 
-/// Returns the value to save for an `<input>`: `stored` if the field is untouched, or else the trimmed `sent`.
+/// Returns the value to save for an `<input>`. If the user did not edit the field, that is the old value `stored`.
+/// Otherwise it is `sent`, the value from the browser, trimmed.
 pub fn line(sent: &str, stored: Option<&str>) -> String {
     stored.filter(|stored| is_same_line(sent, stored)).unwrap_or_else(|| sent.trim()).to_owned()
 }
 
-/// Returns the value to save for a `<textarea>`: `stored` if the field is untouched, or else the normalized `sent`.
+/// Returns the value to save for a `<textarea>`. If the user did not edit the field, that is the old value `stored`.
+/// Otherwise it is `sent`, the value from the browser, normalized.
 pub fn text(sent: &str, stored: Option<&str>) -> String {
     let normal = |text: &str| text.trim().replace("\r\n", "\n").replace('\r', "\n").replace('\0', "\u{fffd}");
     stored.filter(|stored| normal(stored) == normal(sent)).map_or_else(|| normal(sent), str::to_owned)
 }
 
-/// Returns the values to save for pairs of name and value inputs, keeping the `stored` ones where untouched. A new pair
-/// without a name is dropped.
+/// Returns the name-value pairs to save, given those that the browser has `sent`. A name or value that the user did not
+/// edit keeps its exact text from `stored`. A new pair without a name is dropped.
 pub fn pairs(sent: &[(String, String)], stored: Option<&BTreeMap<String, String>>) -> BTreeMap<String, String> {
     let pair = |(name, value): &(String, String)| {
         let known = stored.into_iter().flatten().find(|(stored, _)| is_same_line(name, stored));

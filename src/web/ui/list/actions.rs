@@ -25,8 +25,8 @@ const SILENCES_MAX: usize = 20;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Placement {
     Row,
-    /// In the header line of a group whose alerts all have a row on the page, though perhaps collapsed or scrolled
-    /// away.
+    /// The buttons are in a group's header line, and every alert of the group has a row on the page. The rows may be
+    /// collapsed or scrolled out of view.
     AboveRows,
     /// In the header line of a group in which at least one alert has no row on the page.
     Head,
@@ -66,9 +66,11 @@ pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
     render(writer, &[member], Placement::Row, |path| naming(writer.request.to(path), &[member]))
 }
 
-/// Renders the buttons in a group's header line. Returns `None` if the user may silence none of its alerts. If the
-/// group's rows are shown (`has_rows`) and it has at most [`ROWS_MAX`] alerts, the links name its current alerts, and
-/// so leave out those that join later. Otherwise they name the whole group, unless it has only one alert.
+/// Renders the buttons in a group's header line, or `None` if the user may silence none of its alerts.
+///
+/// The buttons act on just the group's current alerts if there is only one, or if all have a row on the page
+/// (`has_rows`, and at most [`ROWS_MAX`] alerts). Otherwise they also act on alerts that join the group before the
+/// click.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     let members = group.members.as_slice();
     let placement = if has_rows && members.len() <= ROWS_MAX { Placement::AboveRows } else { Placement::Head };
@@ -133,8 +135,9 @@ fn acknowledge(
     if placement == Placement::Head { confirmation_link } else { Action { rows: ids(active), ..confirmation_link } }
 }
 
-/// Returns the silences that the buttons of the alerts `members` act on, each with the number of these alerts that it
-/// matches. Only one kind is returned: the user's own acknowledgements, or else colleagues', or else ordinary silences.
+/// Returns the silences that the buttons beside the alerts `members` would change, each with how many of `members` it
+/// silences. These are the user's own acknowledgements if there are any. Failing that they are other people's
+/// acknowledgements, and failing that ordinary silences.
 fn changed_silences<'s>(writer: &RowWriter<'s>, members: &[Member<'s>]) -> Vec<(&'s Silence, usize)> {
     let snapshot = writer.snapshot;
     let mut silences: BTreeMap<&str, (&Silence, usize)> = BTreeMap::new();

@@ -46,8 +46,8 @@ impl<'s> Folding<'s> {
     }
 }
 
-/// Splits a group's `rows` into visible and collapsed ones. Rows that `stays` accepts are always visible, and so are
-/// `few` of the others, preferably with different alert names.
+/// Splits a group's `rows` into visible and collapsed ones. A row is always visible if `stays` returns true for it.
+/// `few` is the number of further visible rows, which preferably have different alert names.
 fn split<'s>(
     rows: Vec<Member<'s>>,
     few: usize,

@@ -79,8 +79,8 @@ impl Member<'_> {
     }
 }
 
-/// Returns the alerts that match `filter`, in any state. Each appears once, with the first of its routing groups that
-/// notifies.
+/// Returns the alerts that match `filter`, in any state. An alert in several aggregation groups appears once, with the
+/// first of them in route order. Unmuted groups are preferred, and then those whose receiver has an integration.
 pub fn matching<'s>(filter: &Filter, snapshot: &'s Snapshot) -> Vec<Member<'s>> {
     let groups: Vec<Option<&Group>> =
         snapshot.groups.iter().map(|group| filter.matches_group(group).then_some(group)).collect();
@@ -107,7 +107,7 @@ impl<'s> ListGroup<'s> {
         self.members.iter().copied().take(ROWS_MAX)
     }
 
-    /// Puts the first [`ROWS_MAX`] members in order.
+    /// Sorts the group's alerts as far as needed: only the first [`ROWS_MAX`], which get a row, end up in order.
     pub fn sort(&mut self) {
         let key = |member: &Member<'_>| (member.order(), member.id());
         if self.members.len() > ROWS_MAX {

@@ -45,8 +45,8 @@ pub struct ListQuery {
     pub after: Option<SortKey>,
     /// Whether the list is shown as a wall screen, which replaces itself on every change.
     pub is_wall: bool,
-    /// The id of the silence whose creation this page confirms, if any. The page's live updates pass it on as
-    /// `created`.
+    /// The id of the silence that the user has just created, if the page shows the confirmation of that. Requests for
+    /// live updates repeat the id in the parameter `created`.
     pub created: Option<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Builds the data of `group.html` and `row.html`.
+//! Builds what the list of alerts shows for each group and each alert: name, labels, age, status and buttons. The
+//! templates `group.html` and `row.html` render it.
 
 use std::{
     cmp::Reverse,
@@ -151,8 +152,9 @@ impl RowWriter<'_> {
         &self.request.time
     }
 
-    /// Builds the template data of `group`, whose alerts must be sorted. If `open`, it includes their rows, of which
-    /// the critical ones and `few` others are visible. `head_chooser` picks the labels for the group's header line.
+    /// Builds the template data of `group`, whose alerts must be sorted. Rows are included only if the group is `open`.
+    /// Critical rows are visible, and `few` is the number of other visible rows. `head_chooser` picks the header's
+    /// labels.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
@@ -245,8 +247,8 @@ impl RowWriter<'_> {
         }
     }
 
-    /// Renders the time column for the alerts `members`: a small timeline of their recent firings, and since when they
-    /// fire. `first` is the most urgent of them; only alerts with its name, severity and state are considered.
+    /// Renders the time column of a row or group: since when it fires, and a small timeline of recent firings. Of the
+    /// alerts `members`, only those count that share name, severity and state with `first`, the most urgent one.
     fn time_column(&self, first: Member<'_>, members: &[Member<'_>]) -> Html {
         let time = self.time();
         let firings = members

@@ -85,8 +85,8 @@ impl RowText {
         self.stressed().any(|stressed| stressed == value)
     }
 
-    /// Whether a reader is sure to see `value` in the row's text. That requires a text with highlighted label values,
-    /// because only such a text is never truncated.
+    /// Whether the row's text is sure to show the label value `value` to the reader. Always false for a text without
+    /// highlighted values, because the browser may truncate such a text.
     pub fn says(&self, value: &str) -> bool {
         self.names_subject() && find_word(&self.text, value).is_some()
     }

@@ -25,17 +25,18 @@ pub struct LabelChooser<'s> {
     /// The number of rows that have each name-value pair.
     counts: HashMap<(&'s str, &'s str), usize>,
     rows: Vec<&'s Labels>,
-    /// When labels are chosen for group headers, the labels of each group's first alert, for comparing the groups.
+    /// The labels of the first alert of each group in the list. They are compared to find the labels that set one
+    /// group's header apart. Used only when choosing labels for group headers.
     firsts: Vec<&'s Labels>,
 }
 
 impl<'s> LabelChooser<'s> {
-    /// Creates a chooser for `rows`. It prefers the labels that few of them share.
+    /// Creates a chooser of the labels to show in each of `rows`. It prefers rare labels, which tell the rows apart.
     pub fn among(rows: &[Member<'s>]) -> Self {
         LabelChooser::of_labels(rows.iter().map(|member| member.alert.labels()).collect())
     }
 
-    /// Creates a chooser for the heads of `groups`.
+    /// Creates a chooser of the labels to show in the header lines of `groups`, so that the groups can be told apart.
     pub fn among_groups(groups: impl Iterator<Item = &'s ListGroup<'s>>) -> Self {
         let (rows, firsts) =
             groups.filter_map(|group| Some((&group.labels, group.members.first()?.alert.labels()))).unzip();
@@ -91,8 +92,9 @@ impl<'s> LabelChooser<'s> {
         (pairs, more)
     }
 
-    /// Returns the labels that all alerts of `group` share and that its rows leave out, such as a topic or a table. The
-    /// labels that few other groups have come first. The first label is returned even if it does not fit into `width`.
+    /// Returns extra labels for the header of `group`: those that all its alerts share but no row shows, such as a
+    /// Kafka topic. Labels that are rare in other groups come first. They must fit into `width` characters, except the
+    /// first.
     pub fn shared_by<'l>(&self, group: &ListGroup<'l>, width: usize) -> Vec<(&'l str, &'l str)> {
         let [first, others @ ..] = group.members.as_slice() else { return Vec::new() };
         let labels = first.alert.labels();

@@ -14,7 +14,7 @@ pub struct RowWriter<'s> {
     pub request: &'s PageRequest,
     pub query: &'s ListQuery,
     pub snapshot: &'s Snapshot,
-    /// Node names, to show which node notified.
+    /// The names of the cluster's nodes, so that a row can say which node sent a notification.
     pub nodes: Vec<String>,
     pub history: &'s Reader,
 }

@@ -102,8 +102,8 @@ struct Subject<'r> {
     row: &'r Row,
     name: Html,
     href: String,
-    /// The row's number of notifications, and its number of those at night, as percentages of the highest number of
-    /// notifications in the table.
+    /// The lengths of the row's two bars: all its notifications, and those sent at night. Both are percentages of the
+    /// largest notification count in the table.
     shares: (usize, usize),
 }
 
@@ -249,8 +249,8 @@ fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
 }
 
-/// Reads the notification history that `search` selects, and finds the integrations whose last attempt failed. If the
-/// search is filtered, the unfiltered history is read too, because another alert may have reached the receiver since.
+/// Returns the notification history that `search` selects, and the integrations whose last attempt in it failed. Those
+/// are checked against the unfiltered history, because an alert outside the filter may have reached the receiver since.
 async fn history_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
     let history = search.history(cx).await;
     let mut failures = LastFailure::all(cx.config, &history);

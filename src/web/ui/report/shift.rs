@@ -215,8 +215,8 @@ fn notifications(out: &mut String, report: &Report) {
     section(out, &title, report.subjects.iter().filter(|row| row.firing > 0).map(line).collect(), LINES_MAX);
 }
 
-/// Whether `silence` may concern the alerts that `filter` selects. That is judged by the alerts that it matches now, or
-/// else by the values in its matchers.
+/// Whether `silence` is relevant to a shift hand-over that is restricted by `filter`. That is judged by the alerts that
+/// the silence matches now, or else by the label values in its matchers.
 fn concerns(cx: &Context<'_>, silence: &Silence, filter: &Filter, alerts: &[&ShownAlert]) -> bool {
     if !filter.is_empty() && cx.snapshot.silences.contains_key(&silence.id) {
         return alerts.iter().any(|alert| alert.silenced_by.contains(&silence.id));

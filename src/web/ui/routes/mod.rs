@@ -29,7 +29,7 @@ use crate::{
     web::api::Answer,
 };
 
-/// The maximum number of matching routes that are described.
+/// The maximum number of routes that the Routes page describes as matching the labels that the user has entered.
 const ENDS_MAX: usize = 20;
 
 #[derive(Template)]
@@ -48,7 +48,7 @@ struct RoutesPage {
     now: String,
 }
 
-/// The routes that the page shows of the routing tree, after searching and paging. Their ancestors are drawn too.
+/// The routes that remain to be shown after the user's search and paging. The page draws their ancestors too.
 struct Listed {
     /// The depth-first indices of the routes, ascending.
     indices: Vec<usize>,
@@ -58,8 +58,9 @@ struct Listed {
 }
 
 impl Listed {
-    /// Chooses which of `all` routes to draw. `ends` has the indices of the routes that match the labels entered by the
-    /// user. A large tree shows only those, unless `ends` is empty; otherwise the search text and the page decide.
+    /// Chooses which of `all` routes to draw, normally by the search text and the page number. `ends` has the indices
+    /// of the routes that match the labels entered by the user. If the tree is large and some match, only those are
+    /// drawn.
     fn of(all: &[&Route], ends: &BTreeSet<usize>, request: &PageRequest) -> Self {
         let find = Find::of(request);
         let is_found = |route: &Route| {
@@ -122,7 +123,7 @@ struct Branch<'r> {
 
 /// The state of the recursion that draws the routing tree.
 struct Tree<'t> {
-    /// The depth-first indices of the matching routes.
+    /// The depth-first indices of the routes that match the labels entered by the user.
     ends: BTreeSet<usize>,
     listed: &'t [usize],
     counts: &'t [usize],
@@ -452,8 +453,8 @@ fn days(interval: &TimeInterval, time: &LocalTime, class: &'static str) -> Vec<D
     days
 }
 
-/// Returns the start and length, in minutes, of the spans of a day in which `holds` is true. It samples every five
-/// minutes, and refines each change to the minute.
+/// Returns the periods of a day for which the predicate `holds` is true, each as start and length in minutes. It tests
+/// every fifth minute, and then finds the exact minute of each change.
 fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
     const STEP: i64 = 5;
     let mut spans: Vec<(i64, i64)> = Vec::new();

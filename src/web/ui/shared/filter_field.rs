@@ -3,8 +3,8 @@
 use super::filter::Filter;
 use crate::web::ui::{address::UrlBuilder, context::Context, html::shown_text};
 
-/// The maximum number of chips. Further terms share the last chip, because the links of each chip repeat all other
-/// terms.
+/// The maximum number of chips, the small boxes that each show one term of the filter. Further terms share the last
+/// chip. The limit keeps the page small, since each chip's links contain all other terms.
 const CHIPS_MAX: usize = 32;
 
 /// The chips and the text field of a filter, for `chips.html`.

@@ -13,7 +13,7 @@ use crate::web::ui::{
 /// The maximum number of items on one page of a paginated list.
 pub const ITEMS_MAX: usize = 200;
 
-/// Paginates one list of a page.
+/// Splits a long list, such as the routes or the receivers, into numbered pages, and builds the links between them.
 pub struct Paging<'a> {
     pub request: &'a PageRequest,
     /// The path of the page that shows the list.

@@ -1,4 +1,5 @@
-//! The search bar of Why and Report. Its filter, receiver and period select a part of the merged history.
+//! The search bar of the Why and Report pages. It selects from the notification history of all nodes by label filter,
+//! receiver and period.
 
 use chrono::TimeDelta;
 
@@ -133,7 +134,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
     (from.unwrap_or(to.unwrap_or(request.time.now) - TimeDelta::hours(hours)), to)
 }
 
-/// Gives display names to the nodes that `history` lists as missing, that is, those whose logs it lacks.
+/// Replaces node names with their display names in the list of nodes whose logs are missing from `history`.
 pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
     for gap in &mut history.gaps {
         if let Gap::Node(name, _) = gap {

@@ -39,9 +39,9 @@ pub fn matchers(silence: &Silence) -> Vec<Html> {
     .collect()
 }
 
-/// Renders the special silence matcher that limits which label names an alert may have, as "no further labels". `value`
-/// is its regex of allowed names. Those that are not in `shown`, the names of the other matchers, are listed as
-/// exceptions.
+/// Renders the special matcher that restricts which label names an alert may have, as the words "no further labels".
+/// `value` is the matcher's regex of allowed names. An allowed name is spelled out as an exception unless it is in
+/// `shown`, the label names of the silence's other matchers.
 pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
     let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
     let rest = rest.trim_matches('|').replace('|', ", ");

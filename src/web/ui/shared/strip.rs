@@ -21,8 +21,8 @@ pub fn x(now: Time, at: Time, width: i64) -> i64 {
     width - (width * width * age / RECENT.num_seconds()).isqrt()
 }
 
-/// Returns the SVG path data of a bar for each of `spans`, from `top` to `bottom` and at least `least` wide.
-/// Overlapping bars are merged.
+/// Returns the SVG path data that draws each period in `spans` as a bar on the 24-hour timeline. `top` and `bottom` are
+/// the bars' y coordinates, and `least` is their minimum width. Overlapping bars are merged.
 pub fn bars(
     now: Time,
     spans: impl IntoIterator<Item = (Time, Time)>,
@@ -58,7 +58,7 @@ pub fn bars(
 struct Strip {
     width: i64,
     path: String,
-    /// The highest number of times that any one of the timeline's alerts has fired in the last 24 hours.
+    /// How often the alert fired in the last 24 hours. If the timeline shows several alerts, this is the highest count.
     most: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Computes how long notifications are delayed by a time interval, or by a node that has not settled.
+//! Computes how long notifications are delayed by a time interval, or by a node's wait for gossip to settle.
 
 use crate::{
     alert::timeinterval::TimeInterval,
@@ -12,8 +12,8 @@ use crate::{
     },
 };
 
-/// Returns the next time that none of `intervals` contains or, with `outside`, that one of them contains. Returns
-/// `None` if that is more than two weeks away.
+/// Returns the next time that lies outside all `intervals`, such as the end of a mute. If `outside` is true, the search
+/// starts outside them, and finds the next time inside one. Returns `None` if that is more than two weeks away.
 pub fn next_change(intervals: &[&TimeInterval], now: Time, outside: bool) -> Option<Time> {
     let holds = |at| intervals.iter().any(|interval| interval.contains(at)) != outside;
 

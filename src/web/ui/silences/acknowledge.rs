@@ -189,8 +189,9 @@ async fn end_replaced(cx: &Context<'_>, silences: &Silences, taken: &[&ShownAler
     }
 }
 
-/// Returns an error page if the alerts that the parameters `target` select do not fire on this node, but may still
-/// fire. That is the case if the node may have missed their latest post, or if it is cut off from its cluster.
+/// Returns an error page if the alerts to acknowledge do not fire on this node, but may in fact still fire. That
+/// happens if the node may have missed their latest post, or is cut off from its cluster. `target` holds the request
+/// parameters that select the alerts.
 fn in_doubt(cx: &Context<'_>, target: &Pairs) -> Option<Answer> {
     let matchers = link_filter::matchers(cx, target).ok()?;
     let mut held = cx.held();
@@ -322,8 +323,9 @@ fn warnings(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Html> {
     warnings
 }
 
-/// Returns the matchers of one or more silences that together match exactly the `selected` alerts. Alerts that differ
-/// only in the label with the most values share a silence.
+/// Returns the matchers of one or more silences that together match exactly the `selected` alerts. To need fewer
+/// silences, it picks the label with the most distinct values, such as `pod`. Alerts that differ only in that label
+/// share a silence.
 fn exact(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Lines> {
     if let Some(lines) = selection::allowed_exact_lines(cx, selected) {
         return vec![lines];

@@ -14,7 +14,8 @@ use crate::web::ui::{
 
 pub struct Linked<'s> {
     pub alerts: Vec<&'s ShownAlert>,
-    /// Whether the alerts may belong to other notifications, so that the user has to choose among them.
+    /// Whether the link is too vague to identify one notification's alerts. The alerts found may then include those of
+    /// other notifications, and the user has to choose which to acknowledge.
     pub is_uncertain: bool,
 }
 

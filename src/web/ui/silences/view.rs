@@ -54,7 +54,7 @@ pub struct SilenceView {
     pub is_alone: bool,
 }
 
-/// The number of alerts of each silence, by severity.
+/// For each silence, the number of current alerts that it matches, by severity.
 pub struct Effects(HashMap<SilenceId, SeverityCounts>);
 
 impl Effects {
@@ -137,8 +137,8 @@ impl SilenceView {
     }
 }
 
-/// Splits the matchers of `silence` into shown and folded ones. A silence for selected alerts has all their labels, so
-/// the technical ones are folded if there are several.
+/// Splits the matchers of `silence` into visible and collapsed ones. A silence made for selected alerts has a matcher
+/// for each of their labels. If several of those labels mean little to a reader, their matchers are collapsed.
 fn split_matchers(silence: &Silence) -> (Vec<Html>, Vec<Html>) {
     let own = silence.matchers().unwrap_or_default();
     let labels = Labels::from_pairs(BTreeMap::from_iter(own.iter().map(|matcher| (matcher.name(), matcher.value()))));

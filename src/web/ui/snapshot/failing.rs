@@ -69,9 +69,9 @@ pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]
     found
 }
 
-/// Returns a waiting status for each integration of `group` that was never notified of an active alert restored from
-/// disk. After a restart, the node waits for such an alert to be posted again before it notifies, so the dispatcher
-/// reports no delivery for it.
+/// Returns a "waiting" delivery status for each integration of `group` that has not been notified of an alert restored
+/// from disk. Only active alerts count. The dispatcher has no status for such a delivery, because after a restart the
+/// node waits for the alert to be posted again before it notifies.
 fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
     let members = group.members.iter().filter_map(|at| alerts.get(*at));
     let (restored, deadlines): (Vec<_>, Vec<_>) = members

@@ -33,7 +33,7 @@ use crate::{
     web::api::Handles,
 };
 
-/// The number of alerts from which snapshots are cached.
+/// With at least this many alerts, a snapshot of them is cached and shared between requests.
 const CACHE_FROM: usize = 5_000;
 const CACHE_AGE_MAX: Duration = Duration::from_secs(2);
 /// The maximum age of a cached snapshot of the alerts that is still used to suggest completions for a filter.
@@ -305,8 +305,8 @@ impl SnapshotCache {
         }))
     }
 
-    /// Takes a snapshot on a blocking thread. It is cached only if the cache's generation still equals `generation`,
-    /// the value at the time of the request.
+    /// Takes a snapshot of the alerts on a blocking thread, and caches it unless the cache has been invalidated
+    /// meanwhile. `generation` is the value that the cache's invalidation counter had when the snapshot was requested.
     async fn refresh(&self, generation: u64) -> Arc<Snapshot> {
         let worker = Arc::clone(&self.sources);
         let made = tokio::task::spawn_blocking(move || Arc::new(Snapshot::of(&worker))).await;
@@ -362,8 +362,8 @@ pub struct Delivery {
 
 /// How far the notification of a group has got.
 pub enum DeliveryState {
-    /// The last notification was sent `at` that time, `by` that node if known. `unsent` is the number of shown alerts
-    /// that have joined the group since.
+    /// The group's last notification was sent. `at` is its time, and `by` the sending node if known. `unsent` is the
+    /// number of listed alerts that have joined the group since.
     Notified { at: Time, by: Option<String>, unsent: usize },
     /// Attempts are failing. Has the start of the failure, the last error, the number of attempts, and the time of the
     /// next one.

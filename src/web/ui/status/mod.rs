@@ -232,7 +232,7 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
     facts
 }
 
-/// The limits at which this node has refused or dropped requests and alerts.
+/// Describes which of this node's limits have made it refuse requests or drop alerts, according to its metrics.
 fn limits(metrics: &Metrics) -> Html {
     let families = [
         metrics.http_limit_reached_total.collect(),

@@ -57,8 +57,8 @@ struct Spark {
     points: String,
 }
 
-/// Whose delivery attempts the history merged from the nodes' logs has: those of all nodes, of only some, or of a
-/// shadow, which is a node that only records what it would have sent.
+/// How complete the history of delivery attempts behind the table of receivers is. It may cover all nodes or only some.
+/// On a node in shadow mode, which sends nothing, it has only what would have been sent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Record {
     Whole,

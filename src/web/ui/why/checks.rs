@@ -16,8 +16,8 @@ use crate::{
     },
 };
 
-/// The maximum number of an alert's start times for which findings from the decision logs are kept; the oldest are
-/// dropped. The two senders of an HA pair give one firing several start times.
+/// The maximum number of different `startsAt` values for which one alert's recorded flushes and attempts are kept; the
+/// oldest are dropped. One firing can have several, because each Prometheus of an HA pair sends its own.
 const STARTS_MAX: usize = 2_000;
 /// The maximum number of log records about requests to receivers that are kept for one alert; the oldest are dropped.
 const REQUESTS_MAX: usize = 2_000;
@@ -25,7 +25,7 @@ const REQUESTS_MAX: usize = 2_000;
 pub struct Check {
     pub at: Time,
     pub receiver: Arc<str>,
-    /// The integration concerned, or `None` if the check applies to the whole receiver.
+    /// The integration that the recorded flush or attempt was for. `None` if it concerned the whole receiver.
     pub integration: Option<Slot>,
     pub group_key: Arc<str>,
     pub found: Found,
@@ -42,7 +42,8 @@ pub enum Found {
     /// The alert was firing, and nothing kept it from being sent.
     Firing,
     Ended {
-        /// If a notification of the group was outstanding when a flush saw the alert resolved, since when it had been.
+        /// The time since which the group had been waiting to deliver a notification, when a flush found the alert
+        /// resolved. `None` if no notification was waiting.
         due_since: Option<Time>,
     },
     /// The resolution was only written to the notification log, because `send_resolved` was off.
@@ -64,8 +65,8 @@ pub struct Request {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// The node has claimed the notification: it has told its peers that it intends to send. They record a claim only
-    /// when they first see it, so this is often all that their logs say.
+    /// The node has told its peers that it intends to send the notification. Peers log only the first such message that
+    /// they see, so their logs often say nothing about how the sending went on.
     Claimed,
     Sending,
     Ended(Time),
@@ -78,8 +79,8 @@ pub struct Checks {
     by_start: BTreeMap<Time, Vec<Check>>,
     /// What the decision logs say about requests to receivers, keyed by the time, node and id of each log entry.
     requests: BTreeMap<(Time, Arc<str>, u64), Request>,
-    /// The last time at which a node delayed notifying the alert because it had started without state and was still
-    /// looking for its peers, and the name of that node.
+    /// When the alert's notification was last delayed by a node that was still looking for its peers, and that node's
+    /// name. A node waits like this after it has started without saved state.
     pub search: Option<(Time, Arc<str>)>,
 }
 
@@ -153,8 +154,8 @@ impl Check {
             && self.group_key == other.group_key
     }
 
-    /// Whether this finding about an alert should be kept instead of the equivalent `other`. The one closer to the
-    /// alert's resolution wins: the later one while the alert fired, and the earlier one once it had resolved.
+    /// Whether to keep this log record about an alert rather than `other`, which has the same result. The record closer
+    /// to the alert's resolution is kept: the later one if the alert was firing, the earlier one if it had resolved.
     fn says_more_than(&self, other: &Check) -> bool {
         if self.saw_end() { self.at < other.at } else { self.at > other.at }
     }
@@ -188,8 +189,8 @@ impl Request {
         Some(Request { node: Arc::clone(node), target, at, status: alert.status, progress })
     }
 
-    /// Whether this record of a finished request to a receiver gives the outcome of `seen`, which was recorded as only
-    /// announced or in flight. The two may be timed by different nodes' clocks.
+    /// Whether this finished request to a receiver is the same request as `seen`, and so tells how `seen` ended. `seen`
+    /// was logged while only planned or in flight, possibly by another node with a different clock.
     fn explains(&self, seen: &Request) -> bool {
         let Progress::Ended(end) = self.progress else { return false };
         let begins_within = match (seen.progress, self.node == seen.node) {

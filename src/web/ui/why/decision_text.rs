@@ -1,4 +1,5 @@
-//! Formats what each node decided, one line each.
+//! Turns the entries of the nodes' decision logs into lines of text for the Why page. An entry says what a node did
+//! about a notification, such as sending it or leaving it to a peer.
 
 use crate::{
     alert::{Fingerprint, Labels},
@@ -32,15 +33,16 @@ pub struct Line {
     pub small: Html,
 }
 
-/// Consecutive decisions of one delivery with the same result, which are shown as one line.
+/// Consecutive decision log entries about one delivery that have the same result, such as repeated failures. They are
+/// shown as one line.
 struct Run<'d> {
     newest: &'d Decision,
     first_at: Time,
     count: u64,
 }
 
-/// Returns up to `limit` lines that describe what the nodes decided about the alert `about`. `decisions` must be newest
-/// first, and come from `found`, the result of a query of the decision logs.
+/// Returns up to `limit` lines that describe what the nodes decided about one alert, whose fingerprint is `about`.
+/// `decisions` must be newest first, and come from `found`, the result of a query of the decision logs.
 pub fn events<'d>(
     cx: &Context<'_>,
     decisions: impl Iterator<Item = &'d Decision>,
@@ -71,8 +73,8 @@ pub fn events<'d>(
     runs(decisions, about, limit).into_iter().map(event).collect()
 }
 
-/// Merges the `decisions` of one delivery that have the same result for the alert `about`, so that retries and the
-/// waits between them do not each take a line. Returns up to `limit` merged entries.
+/// Merges the `decisions` of one delivery that have the same result, so that retries do not each take a line. Results
+/// are compared for the alert whose fingerprint is `about`. Returns up to `limit` merged entries.
 fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, limit: usize) -> Vec<Run<'d>> {
     let delivery =
         |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);

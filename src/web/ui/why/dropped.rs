@@ -6,8 +6,8 @@ use crate::{
     web::ui::{html::shown_text, times::LocalTime},
 };
 
-/// Returns a sentence for each alert name that the store has dropped. `wanted` selects them by name and by the time of
-/// the last drop.
+/// Returns a sentence for each alert name of which the store has dropped alerts because of a limit. The predicate
+/// `wanted` gets the name and the time of its last drop, and decides whether to report it.
 pub fn texts(alerts: &Alerts, time: &LocalTime, wanted: impl Fn(&str, Time) -> bool) -> Vec<String> {
     let dropped = alerts.dropped().0.into_iter().filter(|(name, (at, _))| wanted(name, *at));
     let text = |(name, (at, cause)): (Box<str>, _)| {

@@ -39,7 +39,8 @@ pub struct Explanation<'s> {
     pub outcomes: &'s [FiringOutcome],
     /// Whether the alert is held: it has expired here, but may still fire because this node may have missed a post.
     pub is_held: bool,
-    /// Sentences that name a limit because of which the store may have dropped the alert. Empty if no limit applied.
+    /// Sentences that warn that the store may have dropped this alert, each naming the limit that was reached. Empty if
+    /// no limit applied.
     pub dropped: Vec<String>,
     pub alert: Option<Alert>,
     pub shown: Option<&'s ShownAlert>,
@@ -53,7 +54,7 @@ pub struct Explanation<'s> {
 /// Whether an integration was notified of the alert's current firing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Got {
-    /// It was notified, for the first time at this time.
+    /// The integration was notified of the alert's current firing. Holds the time of the first such notification.
     Notified(Time),
     /// The integration was notified of the group, but `max_alerts` or a size limit cut this alert from every
     /// notification.
@@ -96,8 +97,8 @@ impl Explanation<'_> {
         }
     }
 
-    /// Whether `integration` was notified of the current firing, and not only of an earlier one whose "resolved" has
-    /// failed.
+    /// Whether `integration` was notified of the alert's current firing. A notification of an earlier firing does not
+    /// count, even if the receiver still has that one open because its "resolved" notification failed.
     pub fn has_firing(&self, group: &Group, integration: &IntegrationStatus) -> bool {
         let accepted_at = self.alert.as_ref().map(|alert| alert.accepted_at);
         integration.notified_firing() >= accepted_at && matches!(self.got(group, integration), Got::Notified(_))

@@ -30,7 +30,7 @@ use crate::{
     },
 };
 
-/// The maximum number of duplicates that are described, the newest first.
+/// The maximum number of duplicate notifications that the Why page describes. The newest come first.
 const DUPLICATES_MAX: usize = 3;
 
 /// Why an integration has not been sent the "resolved" notification.
@@ -54,7 +54,8 @@ impl Explanation<'_> {
         all.into_values()
     }
 
-    /// Returns the last notification of each integration and group that still has the alert as firing.
+    /// Returns the notifications that leave a receiver believing that the alert still fires. For each integration and
+    /// group, that is its last notification, if this reported the alert as firing.
     fn open(&self) -> impl Iterator<Item = &Notified> {
         self.messages().filter_map(|mut sent| sent.pop()).filter(|last| !last.firing.is_empty())
     }
@@ -71,8 +72,8 @@ impl Explanation<'_> {
             .find(|route| route.receiver == target.receiver && self.group_key(route) == *target.group_key)
     }
 
-    /// Returns the recorded flushes and attempts for `target`, an integration of one group, that saw the alert as
-    /// resolved after it last fired.
+    /// Returns the logged flushes and delivery attempts that saw the alert as resolved after its last firing. Only
+    /// those for `target`, one integration of one group, are included.
     fn end_checks(&self, target: &Target) -> Vec<&Check> {
         let mut checks = self.last_checks();
         checks.retain(|check| {
@@ -83,8 +84,8 @@ impl Explanation<'_> {
         checks
     }
 
-    /// Whether a configuration reload moved the alert out of the aggregation group that `target` names, before a flush
-    /// of that group saw the alert resolve.
+    /// Whether a configuration reload took the alert out of the aggregation group of `target` too early for a
+    /// "resolved" notification. That is so if no flush of the group had yet seen the alert resolved.
     fn is_moved_by_reload(&self, target: &Target) -> bool {
         self.route_of(target).is_none() && self.end_checks(target).is_empty()
     }
@@ -149,7 +150,8 @@ impl Explanation<'_> {
         Some(target.integration_in(self.cx.config)?.send_resolved)
     }
 
-    /// Describes what the "resolved" for `target` is waiting for. Returns `None` if the group no longer has the alert.
+    /// Describes why the "resolved" notification to `target`, one integration of one group, has not been sent yet.
+    /// Returns `None` if the group no longer has the alert.
     fn end_waits_for(&self, target: &Target) -> Option<Html> {
         let time = &self.request.time;
         let dispatcher = self.dispatcher;

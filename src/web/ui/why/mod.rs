@@ -59,10 +59,11 @@ use crate::{
     web::api::Answer,
 };
 
-/// The maximum number of decisions on one page.
+/// The maximum number of decision log entries that the Why page lists at once. Older ones are on further pages.
 const DECISIONS_MAX: usize = 100;
 const EVENTS_MAX: usize = 50;
-/// The maximum number of events in an alert's history that the Why page lists if the URL asks for all `since` a time.
+/// The maximum number of an alert's events that the Why page lists when the URL requests a whole period with the
+/// parameter `since`.
 const PERIOD_EVENTS_MAX: usize = 5_000;
 
 #[derive(Template)]
@@ -226,8 +227,8 @@ async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, 
     (history, checks)
 }
 
-/// Returns the integrations that have an unfinished delivery for a group that contains `alert`, each with the time
-/// since which the notification has been outstanding.
+/// Returns the integrations that are still trying to deliver a notification for a group that contains `alert`. Each
+/// comes with the time since which that notification has been outstanding.
 fn under_way(dispatcher: &Dispatcher, alert: Fingerprint, now: Time) -> Vec<(Addressee, Time)> {
     let mut groups = dispatcher.group_snapshots(now);
     groups.retain(|group| group.entries.iter().any(|entry| entry.fingerprint() == alert));

@@ -171,9 +171,11 @@ impl Record<'_> {
         all
     }
 
-    /// Whether the outcomes of `firing` list `to`, a whole receiver or one of its integrations, separately. While a
-    /// receiver is muted as a whole, the log does not name its integrations. An integration that appears only after the
-    /// alert resolved may have been added since, so the receiver is listed in its place.
+    /// Whether the Why page lists a separate outcome of `firing` for `to`, which is a receiver or one of its
+    /// integrations.
+    ///
+    /// Sometimes only the receiver can be listed. The log names no integrations while a receiver is muted as a whole.
+    /// And an integration that is first logged after the alert resolved may not have existed during the firing.
     fn needs_own_outcome(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
         let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
         let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
@@ -236,9 +238,9 @@ impl Record<'_> {
         })
     }
 
-    /// Returns when `to` was notified of an earlier firing of the alert, if it still regarded that one as open when
-    /// `firing` began. That is so if the group's last notification reported firing alerts, and no resolution was logged
-    /// since.
+    /// Checks whether the integration `to` still believed that the alert was firing from an earlier time when `firing`
+    /// began. If so, returns when it was notified of that earlier firing. It believed so if the group's last
+    /// notification reported firing alerts, and no resolution has been logged since.
     fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
         let is_earlier =
             |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
@@ -251,9 +253,9 @@ impl Record<'_> {
         (!last.firing.is_empty() && last.cut.is_empty() && !is_noted).then_some(last.at)
     }
 
-    /// Returns since when a notification to `to` had been outstanding when the alert resolved. That is read from the
-    /// first recorded flush or attempt in `checks` that saw it resolved, or else from the delivery that is still
-    /// unfinished.
+    /// If a notification to the integration `to` was still undelivered when the alert resolved, returns since when. The
+    /// time comes from the first logged flush or attempt in `checks` that saw the alert resolved. Failing that, it
+    /// comes from the delivery that is still running.
     fn busy_since(&self, to: &Addressee, checks: &[&Check]) -> Option<Time> {
         match checks.iter().find(|check| check.saw_end()).map(|check| &check.found) {
             Some(Found::Ended { due_since }) => *due_since,
@@ -293,9 +295,9 @@ impl Record<'_> {
         }
     }
 
-    /// Returns the route's `group_wait` and `group_interval` if the alert resolved too quickly for any flush to see
-    /// `firing`. Returns `None` if other values may have applied then, or if the history is incomplete. Both are
-    /// returned because the log does not say which timer ran.
+    /// Returns the route's `group_wait` and `group_interval` if they explain why `firing` was not notified: it ended
+    /// before any flush. Both are returned because the log does not say which timer ran. Returns `None` if the route
+    /// may have had other values then, or if the history is incomplete.
     fn timers(&self, firing: &Firing, end: Time, to: &Addressee) -> Option<(TimeDelta, TimeDelta)> {
         let routes = self.routes.iter().filter(|route| route.receiver == to.receiver);
         let mut timers = routes.map(|route| (delta(route.group_wait), delta(route.group_interval)));

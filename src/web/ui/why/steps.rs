@@ -254,7 +254,7 @@ impl Explanation<'_> {
     }
 }
 
-/// The matchers of each route from the root on, and the receiver.
+/// Renders an alert's way through the routing tree: the matchers of each route in `path`, and then the receiver.
 fn path_text(path: &[Arc<Route>]) -> Html {
     let routes = path.iter().enumerate().map(|(depth, route)| {
         let words = if depth == 0 {

@@ -90,8 +90,9 @@ fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
     }
 }
 
-/// Returns a phrase for what the receiver has missed through `failure`: the notification that `alert` fires, or that it
-/// has resolved. Returns `None` if the receiver already knew of the alert and was owed no "resolved".
+/// Returns a phrase that says which news of `alert` the receiver missed because the delivery `failure` failed: that it
+/// fires, or that it has resolved. Returns `None` if the receiver already knew of the alert and needed no "resolved"
+/// notification.
 pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'static str> {
     if !failure.delivered_before.contains(&alert) {
         return Some("not delivered");

@@ -328,8 +328,9 @@ fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<Html> {
     (!names.is_empty()).then(|| listing(names.into_iter()))
 }
 
-/// Returns the status of the delivery of `group` to `integration`, if an attempt has failed. The error is prefixed with
-/// the integration's kind, and with its index if `all`, the receiver's integrations, has several of that kind.
+/// Returns the status of the delivery of `group` to `integration`, or `None` if no attempt has failed. Its error text
+/// begins with the integration's name, such as `webhook`. The name has an index, as in `webhook[1]`, if the receiver's
+/// integrations (`all`) include several of that kind.
 fn named_failure(group: &Group, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> Option<DeliveryStatus> {
     let IntegrationStatus { kind, index, .. } = *integration;
     let delivery = group.failed_delivery(kind, index)?;

@@ -43,7 +43,8 @@ use crate::{
 const ROWS: usize = 30;
 /// The maximum number of events shown in an expanded result. The alert's own page has all of them.
 const EVENTS_MAX: usize = 5;
-/// The maximum number of matching alerts without a recorded decision that are listed.
+/// The maximum number of alerts that the search lists although no decision log mentions them, such as alerts that still
+/// wait for their first flush.
 const FIRING_MAX: usize = 10;
 const OUTCOMES: [(Outcome, &str); 3] =
     [(Outcome::Notified, "notified"), (Outcome::Muted, "suppressed"), (Outcome::Failed, "not delivered")];

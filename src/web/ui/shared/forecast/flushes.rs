@@ -16,7 +16,8 @@ const STEPS_MAX: usize = 200;
 /// receiver has not been told yet.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
-    /// Whether the forecast is about this alert. Other alerts only shift the times of the group's repeats.
+    /// Whether the forecast was requested for this alert. The group's other alerts are simulated only because they
+    /// affect when repeat notifications are sent.
     pub is_wanted: bool,
     pub is_resolved: bool,
     /// Whether the alert is resolved, and `--silences.send-resolved` lets that be notified during a silence.
@@ -114,9 +115,10 @@ impl Flushes<'_> {
     }
 }
 
-/// Returns until when a notification at `at` is postponed, or `None` if it is not. It is postponed if it would report
-/// only silenced, resolved alerts while an alert that was notified still fires, because the receiver would close the
-/// incident. It then waits until the silences of one of `members` end.
+/// Returns the time to which a notification at `at` is postponed, or `None` if it is sent on time.
+///
+/// A notification that reports only silenced, resolved alerts would make the receiver close the incident. So while an
+/// alert that the receiver knows of still fires, it waits until the first of `members` is no longer silenced.
 fn resolved_deferred_until(members: &[Member], at: Time) -> Option<Time> {
     let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
     let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
@@ -147,7 +149,8 @@ impl Member {
     }
 
     /// Whether this alert causes a notification at `at` without waiting for `repeat_interval`. It does if the last
-    /// notification did not include it, or if a silence on it has ended since and had lasted at least `least`.
+    /// notification did not include it. It also does if a long silence on it has ended since that notification; `least`
+    /// is the minimum length of such a silence.
     fn is_due_at(&self, at: Time, least: TimeDelta) -> bool {
         let Some(notified) = self.notified else { return true };
         self.silences.iter().any(|&Window { starts_at, ends_at }| {

@@ -36,7 +36,8 @@ use crate::{
 
 /// The maximum number of other alerts of a group that are taken into account.
 const OTHERS_MAX: usize = 256;
-/// The maximum number of days of time intervals, and of windows of a repeated silence, that are searched.
+/// How far a forecast looks ahead: at most this many days of a time interval, and this many occurrences of a repeating
+/// silence.
 const DAYS_MAX: usize = 35;
 
 /// The limit on the computation that forecasts may do for one HTTP request. Testing one point in time counts as 1, and
@@ -54,7 +55,8 @@ pub struct Forecast<'a> {
     /// A cache of the silences that match each alert. A list of silences looks up the same alerts for each silence.
     matching: RefCell<FingerprintMap<Vec<Arc<Silence>>>>,
     windows: RefCell<HashMap<SilenceId, Vec<Window>>>,
-    /// A cache of when mutes end. The key is the hash of a route's time intervals, and a time at which they mute.
+    /// Caches when a muted route stops being muted. The key is a hash of the route's time intervals, together with the
+    /// time from which the search started.
     mutes: RefCell<BTreeMap<(u64, Time), Option<Time>>>,
     work: Cell<usize>,
 }
@@ -90,9 +92,11 @@ impl<'a> Forecast<'a> {
         self.text_for(alerts, from, |_| true)
     }
 
-    /// Returns a sentence on when receivers are notified if silences end now. `active` are the alerts that this
-    /// releases, and `suppressed` those that something else still suppresses. The latter are only counted, so that
-    /// their later times do not hide the earlier ones; they are forecast only if `active` is empty.
+    /// Returns a sentence on when receivers would be notified if some silences ended now. The alerts in `active` would
+    /// then be free to notify, while those in `suppressed` would stay suppressed for another reason.
+    ///
+    /// The `suppressed` alerts are only counted, so that their later times do not hide the earlier ones. They get a
+    /// forecast only if `active` is empty.
     pub fn text_after_end(&self, active: &[&ShownAlert], suppressed: &[&ShownAlert]) -> Html {
         let now = self.cx.request.time.now;
         let held = format!("{} suppressed by something else.", count(suppressed.len(), "alert stays", "alerts stay"));
