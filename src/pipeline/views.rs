@@ -56,7 +56,7 @@ pub struct IntegrationStatus {
     /// `None` if no peer is doing either.
     pub holder: Option<(Arc<str>, claims::ClaimPhase)>,
     /// When the alert that was passed to `Inspector::statuses` was last notified to this integration as firing. `None`
-    /// if it never was, or if no alert was passed.
+    /// if it never was, or if no alert was passed. `resolved` is the same for its resolution.
     pub fired: Option<Time>,
     pub resolved: Option<Time>,
 }

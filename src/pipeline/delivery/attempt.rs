@@ -40,11 +40,11 @@ pub(crate) struct Attempt {
     /// stage may still adjust it, for example if a peer has announced a longer one.
     pub limit: Duration,
     pub send_deadline: SendDeadline,
-    /// The extra wait that lets Alertmanagers with earlier positions in the cluster send first. It is kept across
+    /// The extra wait that lets the Alertmanagers before this node in the order of sending go first. It is kept across
     /// attempts, so that it does not shrink while any of them is still a member.
     pub delay: Duration,
-    /// Whether the attempt went ahead because its deadline for sending had come. It then cut short a wait: for the
-    /// peers, for gossip to settle, or in the queue.
+    /// Whether the attempt went ahead because its deadline for sending had come or was near. It then cut short a wait:
+    /// for the peers, for gossip to settle, or in the queue.
     pub is_forced: bool,
     /// The tracing context of the flush that started the notification. The attempt's spans join that trace.
     pub trace: Option<trace::Context>,
@@ -55,7 +55,7 @@ pub(crate) struct Attempt {
     /// afterwards whether another flush happened during the attempt.
     pub flush: Option<u64>,
     /// The message that the flush has already built, if the flush started this attempt. An attempt that had to wait
-    /// builds its own.
+    /// builds its own, and so does one for a large group with several integrations.
     pub prepared: Option<Content>,
     /// The request of this attempt; `None` until sending begins.
     pub request: Option<Request>,
@@ -89,8 +89,8 @@ pub(crate) struct Request {
 pub(crate) struct EpisodeChange {
     /// Whether the metrics count this request as a new notification, and not as a retry.
     pub begins: bool,
-    /// Set if the retries before this request ran past their deadline. The metrics then have to count those retries as
-    /// one failed notification, with this value as the `reason` label.
+    /// Set if the retries before this request ran past their deadline, and were not counted as failed yet. The metrics
+    /// then have to count those retries as one failed notification, with this value as the `reason` label.
     pub previous_failed: Option<FailureReason>,
 }
 
@@ -144,7 +144,7 @@ pub(crate) struct Failure {
     /// Why this node cancelled the request; `None` if the request failed in another way.
     pub cut_off: Option<CutOff>,
     /// Whether the next attempt sends a shorter message. That happens if a message with a new firing alert was rejected
-    /// permanently, perhaps for its size.
+    /// permanently, perhaps for its size, and has alerts that can be left out.
     pub is_shortened: bool,
     /// Whether the mail server has refused the login, and this node tries again before the next flush.
     pub repeats_login: bool,
@@ -176,8 +176,8 @@ pub(crate) enum CutOff {
 pub(crate) struct FollowUp {
     /// The number of attempts that failed before this one. A reload resets the count, even during an attempt.
     pub earlier_failures: u32,
-    /// The number of requests made for this notification so far, this one included. The metrics count them together as
-    /// one notification.
+    /// The number of requests, this one included, that the metrics count together as one notification. The count
+    /// restarts when the retries run past their deadline.
     pub requests: u32,
     /// When the next attempt is made, and whether a peer may make it; `None` unless the attempt failed.
     pub failing: Option<Failing>,

@@ -30,8 +30,8 @@ const PACED_WAIT_MAX: Duration = Duration::from_secs(30);
 /// A firing alert whose first delivery attempt has failed.
 pub(crate) struct FailedFirstAttempt {
     pub entry: Arc<Entry>,
-    /// When a flush found that the alert has to be sent. This time is the same on all nodes, whereas their attempts
-    /// fail one after the other.
+    /// When a flush found that the alert has to be sent, or when the alert arrived, if that was later. This time is
+    /// about the same on all nodes, whereas their attempts fail one after the other.
     pub due_at: Time,
     pub failed_at: Time,
     pub error: Arc<str>,

@@ -165,7 +165,7 @@ impl PendingTracker {
     }
 
     /// Returns when the peers will have finished trying a message that the receiver has just rejected. They try one
-    /// after the other, and each gets one peer timeout.
+    /// after the other, one peer timeout apart, and the last gets one more for its answer.
     fn end_of_turns(&self) -> Instant {
         let position = self.peer.position();
         let turns = if position.others == 0 { 0 } else { position.others + 1 };

@@ -49,8 +49,8 @@ struct Loan {
 
 impl Permit {
     /// Creates the handle that tracks whether the request is still connecting to the receiver. A slow connection gets
-    /// more time if peers can try to send meanwhile. They cannot for a rate-limited chat integration, because one
-    /// request may carry the messages of several groups.
+    /// more time if peers can try to send meanwhile. A rate-limited chat integration gets no extra time, because its
+    /// request may also carry other groups' messages, which the peers are not invited to send.
     pub fn connecting(&self, target: &Target) -> Connecting {
         Connecting::new(self.has_peers() && !target.integration.notifier.is_paced())
     }

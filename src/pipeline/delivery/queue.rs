@@ -51,12 +51,12 @@ use crate::{
     state::nflog::{LogKey, Nflog},
 };
 
-/// After this many failed attempts, the retries of a group without firing alerts are slowed down. All such groups of
-/// one integration then retry one at a time: see [`AttemptLimiter::share_probe`].
+/// After this many failed attempts, the retries of a group without unmuted firing alerts are slowed down. All such
+/// groups of one integration then retry in turns: see [`AttemptLimiter::share_probe`].
 const FAILURES_UNTIL_SHARED: u32 = 3;
 
-/// Retries get more frequent with each peer in the cluster, up to this many peers. A larger cluster therefore retries
-/// only as often as a cluster of three nodes.
+/// Retries for a new firing alert can get more frequent with each peer in the cluster, up to this many peers. A larger
+/// cluster therefore retries only as often as a cluster of three nodes.
 const PEERS_COUNTED_MAX: u32 = 2;
 
 /// The queue of all notifications that this node still has to send. It schedules their attempts and retries, within the
@@ -228,7 +228,8 @@ impl Deliveries {
     }
 
     /// Lets the notification for `key` skip the queue, because its deadline for sending has come. Returns an attempt to
-    /// send it, if the limits on concurrent attempts were still keeping it queued.
+    /// send it, if the limits on concurrent attempts were still keeping it queued. If even the reserve for such
+    /// attempts is used up, it stays queued and is tried again later.
     pub fn force(&self, key: &LogKey) -> Option<Attempt> {
         let now = self.clock.monotonic();
         let is_overdue = |job: &&Job| job.delivery.stage() == Stage::Queued && job.delivery.send_deadline().at() <= now;

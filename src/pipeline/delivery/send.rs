@@ -108,8 +108,8 @@ impl SendStage {
     }
 
     /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
-    /// to the accepted recipients. This happens when the wait for the deferred ones has run out, or at the last chance
-    /// to report that a now resolved alert had fired.
+    /// to the accepted recipients. This happens when the wait for the deferred ones has run out, or at what may be the
+    /// last chance to report that a now resolved alert had fired.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;

@@ -26,7 +26,7 @@ pub(crate) struct Delivery {
     since: Instant,
     failures: Failures,
     send_deadline: SendDeadline,
-    /// The extra wait that lets Alertmanagers with earlier positions in the cluster send first. It is kept across
+    /// The extra wait that lets the Alertmanagers before this node in the order of sending go first. It is kept across
     /// attempts, so that it does not shrink while any of them is still a member.
     delay: Duration,
     /// The latest time for the next request, regardless of any node's backoff. A later flush sets it, for example when
@@ -62,8 +62,8 @@ pub(crate) enum Stage {
 
 #[derive(Clone, Copy)]
 pub(crate) enum Event<'a> {
-    /// The group was flushed again while this notification is still unsent. `retry_by`, if set, is the latest time for
-    /// the next request, which may cut the backoff short.
+    /// Another flush of the group has found that this notification still has to be sent. `retry_by`, if set, is the
+    /// latest time for the next request, which may cut the backoff short.
     Flushed {
         has_new_firing: bool,
         retry_by: Option<Instant>,
@@ -287,7 +287,7 @@ impl Delivery {
     }
 
     /// Cuts the retry backoff short, so that the next retry is at `at` at the latest. The deadline at which this node
-    /// stops waiting for peers moves forward too. Does nothing if this node has not failed.
+    /// stops waiting for peers comes earlier too. Does nothing if this node has not failed.
     fn end_back_off(&mut self, at: Instant) {
         if let Some(retry_at) = &mut self.failures.retry_at {
             *retry_at = at.min(*retry_at);

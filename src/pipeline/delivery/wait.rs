@@ -55,8 +55,8 @@ pub(crate) struct WaitStage {
 /// The wait stage's decision about a notification: send it now, wait, or drop it because nothing is left to send.
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 pub(crate) enum Verdict {
-    /// This node sends the notification. The peers do not send it until `Deliveries::finish` tells them that the
-    /// attempt has ended. The content includes any newer state that came with the peers' answers.
+    /// This node sends the notification. The peers normally do not send it until `Deliveries::finish` tells them that
+    /// the attempt has ended. The content includes any newer state that came with the peers' answers.
     Go(Content, Permit),
     NotDue(NotDue),
     Wait(Wait),

@@ -44,8 +44,8 @@ pub struct Inhibitor {
     hasher: RandomState,
     sources: RwLock<Sources>,
     /// The alerts that existed before this node's restart and may be targets of an inhibition rule. A source alert that
-    /// was loaded from disk and not posted since may have ended meanwhile. Such a source may therefore inhibit only the
-    /// alerts in this map.
+    /// was loaded from disk and not posted since may have ended meanwhile. Unless it is a one-time event, such a source
+    /// may therefore inhibit only the alerts in this map.
     restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
@@ -62,7 +62,7 @@ struct Lookup<'a> {
     labels: &'a Labels,
     now: Time,
     /// The keys of the buckets of source alerts ([`Slot`]s) to clean up after this search. The cleanup sets resolved
-    /// alerts aside, so that later searches skip them.
+    /// alerts aside, so that later searches skip them, and brings back those that may fire again.
     untidy: Vec<u64>,
 }
 

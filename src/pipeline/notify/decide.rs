@@ -113,8 +113,9 @@ pub fn predates(notification: &Notification, started_at: Time) -> bool {
 /// Returns the instant at which the waits for cluster position begin: the first node may send then, and the others
 /// later.
 ///
-/// Also returns `send_deadline`, the time at which this node stops waiting for peers. It is postponed if the waits
-/// begin after the flush, or if a peer has failed to send alerts that this node knows only from gossip.
+/// Also returns `send_deadline`, the time at which this node stops waiting for peers. Unless this node has failed and
+/// backs off, it is postponed if the waits begin after the flush, or if a peer has failed to send alerts that this node
+/// knows only from gossip.
 #[must_use]
 pub fn turns_begin(
     due: &DueNotification,

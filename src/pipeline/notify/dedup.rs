@@ -61,14 +61,14 @@ impl Flush {
 /// message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DedupStatus {
-    /// The alert is listed as firing. The receiver does not know that it fires, so the message has to be sent.
+    /// The alert is listed as firing. The receiver may not know that it fires, so the message has to be sent.
     NewFiring,
     /// The alert is listed as firing. The receiver knows that already, so the alert causes a message only as a repeat.
     Firing,
     /// The alert is listed as firing, but never causes a message, not even a repeat. For example, someone has
     /// acknowledged it.
     QuietFiring,
-    /// The alert is listed as resolved. The receiver still believes that it fires, so the message has to be sent.
+    /// The alert is listed as resolved. The receiver may still believe that it fires, so the message has to be sent.
     End,
     /// The alert is listed as resolved, but the receiver was never told that it fired. It causes a message only if the
     /// group's last message listed some firing alert.
@@ -334,8 +334,9 @@ impl<'a> Dedup<'a> {
 
     /// Checks whether some node has already sent the message for `flush`, and if so returns that message's flush time.
     ///
-    /// The last logged message counts if its flush was less than `group_interval` before this one, and it listed one of
-    /// the group's alerts as firing. A flush time far in the future comes from a wrong clock and is ignored.
+    /// The last logged message counts if its flush was less than `group_interval` before this one, it belongs to the
+    /// group's current flush schedule, and it listed one of the group's alerts as firing. A flush time far in the
+    /// future comes from a wrong clock and is ignored.
     #[must_use]
     pub fn made_at(&self, snapshots: &[AlertSnapshot], settings: DedupSettings, flush: Flush) -> Option<Time> {
         let entry = self.entry?;

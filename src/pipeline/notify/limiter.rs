@@ -1,5 +1,5 @@
-//! Limits how many attempts to send notifications run at once, and spaces out the retries of groups without firing
-//! alerts. A *job* is one group's notification to one integration. Pure.
+//! Limits how many attempts to send notifications run at once, and spaces out the retries of groups without unmuted
+//! firing alerts. A *job* is one group's notification to one integration. Pure.
 //!
 //! Each integration of each receiver runs a few dozen attempts at once, so that a burst reuses its connections. That
 //! limit is soft: a job that has been queued for two seconds starts regardless, so groups that hang or fail delay no
@@ -41,14 +41,15 @@ struct IntegrationState<J> {
     /// queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
     running: usize,
-    /// The notifications whose last attempt failed. When another notification to this integration succeeds, they are
-    /// retried early, and their flag is set. If one fails again then, its message is at fault and not the receiver.
+    /// The notifications whose last attempt failed. When another notification to this integration succeeds, those
+    /// without the flag are retried early, and their flag is set. If one fails again then, its message is at fault and
+    /// not the receiver.
     failing: HashMap<J, bool>,
-    /// The notifications that keep failing and whose groups have no firing alert. They are retried one at a time, to
+    /// The notifications that keep failing and whose groups have no unmuted firing alert. They are retried in turns, to
     /// test whether the receiver is back: see [`AttemptLimiter::share_probe`].
     probing: HashSet<J>,
-    /// The retry time that was last assigned to a failed notification of a group without firing alerts. Such retries
-    /// are spaced out: the next one comes at least [`PROBE_GAP`] later.
+    /// The retry time that was last assigned to a failed notification of a group without unmuted firing alerts. Such
+    /// retries are spaced out: the next one comes at least [`PROBE_GAP`] later.
     last_probe: Option<Instant>,
 }
 
@@ -199,8 +200,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Picks the retry time of `job`, a failed notification whose group has no firing alert. The time is `at` or later,
-    /// so that an integration's retries of this kind are at least [`PROBE_GAP`] apart.
+    /// Picks the retry time of `job`, a failed notification whose group has no unmuted firing alert. The time is `at`
+    /// or later, so that an integration's retries of this kind are at least [`PROBE_GAP`] apart.
     ///
     /// A receiver that is down for days thus gets few requests, however many notifications wait. After the first
     /// success, all are retried at once.

@@ -35,8 +35,9 @@ impl Precedence {
         Precedence::NextFlushIn((next - own_flush).to_std().unwrap_or_default())
     }
 
-    /// Returns whether the cluster's Alertmanagers send first, for a group that none of them has been notifying. They
-    /// do if this is the group's first notification and one of its alerts began before `started_at`, this node's start.
+    /// Returns whether all of the cluster's Alertmanagers send first, for a group that none of them has been notifying.
+    /// They do if this is the group's first notification and one of its alerts began before `started_at`, this node's
+    /// start.
     #[must_use]
     pub fn of_other_group(notification: &Notification, started_at: Time) -> Self {
         let is_late = notification.reason == Reason::FirstNotification
@@ -55,9 +56,9 @@ impl Precedence {
     }
 }
 
-/// Returns how long this node waits so that Alertmanagers with earlier cluster positions can send first. This is the
-/// longer of `so_far`, the previous result, and `by_present_members`, the wait for the current members. It is zero once
-/// no such Alertmanager is left.
+/// Returns how long this node waits so that the Alertmanagers before it in the order of sending can send first. This is
+/// the longer of `so_far`, the previous result, and `by_present_members`, the wait for the current members. It is zero
+/// once no such Alertmanager is left.
 ///
 /// Example: two Alertmanagers wait 0 and 15 s, and this node 30 s. The first leaves after 5 s. The second still sends
 /// at 15 s, so this node stays at 30 s.

@@ -64,8 +64,8 @@ impl LatencyWindow {
 pub struct BackOff {
     /// The longest wait between attempts, if one node retries alone.
     pub longest: Duration,
-    /// The number of nodes that share the backoff, at least 1. The waits are shortened so that together they retry as
-    /// often as this many independent Alertmanagers would.
+    /// The waits are shortened so that the nodes together retry as often as this many independent Alertmanagers would.
+    /// It is at least 1, which shortens nothing, and may be less than the size of the cluster.
     pub nodes: u32,
 }
 

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 
 use crate::base::durations::{ATTEMPT_LIMIT_MAX, SEND_DEADLINE_SLACK, SEND_DEADLINE_SLACK_STARVED};
 
-/// The time at which this node stops waiting for its peers and sends a notification anyway. It is a few seconds after
-/// an Alertmanager in the same position would send.
+/// The time at which this node stops waiting for its peers and sends a notification anyway. Unless it is postponed, it
+/// is a few seconds after an Alertmanager in the same position would send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SendDeadline {
     /// When an Alertmanager would send, plus any postponements. The deadline is a few seconds later.

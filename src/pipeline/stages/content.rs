@@ -336,8 +336,9 @@ impl Content {
     }
 }
 
-/// Returns when the first delayed resolution has to be sent at the latest; `None` if none is delayed. The resolution of
-/// an expired alert is delayed while Prometheus may still be posting the alert to an unreachable peer.
+/// Returns when the first delayed resolution has to be sent at the latest; `None` if no alert that the receiver knows
+/// is delayed. The resolution of an expired alert is delayed while Prometheus may still be posting the alert to an
+/// unreachable peer.
 fn held_until(found: &Evaluation, dedup: &Dedup<'_>) -> Option<Time> {
     found
         .snapshots

@@ -37,8 +37,9 @@ pub enum ClaimPhase {
     Failing,
 }
 
-/// A message in which a node tells its peers that it wants to send a notification, is sending it, or has failed. It
-/// concerns one integration of one group. Durations are in milliseconds, relative to when the message was sent.
+/// A message in which a node tells its peers that it wants to send a notification, is sending it, has failed, or
+/// withdraws. It concerns one integration of one group. Durations are in milliseconds, relative to when the message was
+/// sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub key: KeyId,

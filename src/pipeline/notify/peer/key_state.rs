@@ -261,7 +261,7 @@ impl KeyState {
     }
 
     /// Returns when the waits for cluster position begin for this notification. That is normally `base`. If reachable
-    /// nodes have failed to send it, the waits do not begin before the last of their backoffs has ended.
+    /// nodes have failed to send it, the waits do not begin before the latest retry time that those nodes have set.
     pub fn base(&self, log_count: u64, base: Instant, roster: &Roster) -> Instant {
         let own = self.own.as_ref().and_then(|own| own.failing).map(|failed| failed.retry_at);
         self.failing(log_count, roster).map(|remote| remote.retry_at).chain(own).fold(base, Instant::max)

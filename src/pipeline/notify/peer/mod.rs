@@ -70,8 +70,8 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
 
     fn members(&self) -> PeerNames;
 
-    /// Fetches the flush schedules of all groups from a peer that has the same configuration as this node. Empty if no
-    /// such peer answers.
+    /// Fetches the groups' flush schedules from a peer that has the same configuration as this node. Empty if no such
+    /// peer answers.
     fn groups(&self) -> BoxFuture<'_, Vec<PeerGroup>> {
         Box::pin(async { Vec::new() })
     }
@@ -104,8 +104,8 @@ pub struct FlushTimes {
     pub flushed_at: Option<Time>,
 }
 
-/// What a peer's aggregation group remembers about one resolved alert. It is sent to a node that catches up after it
-/// was down or paused.
+/// What a peer's aggregation group remembers about one alert that is resolved, or was resolved earlier. It is sent to a
+/// node that catches up after it was down or paused.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct PeerEnd {
     pub alert: u64,
@@ -136,8 +136,8 @@ pub struct PeerAttempts {
     pub retried_until: Option<Instant>,
     /// Whether live Alertmanagers have been notifying this group, and so send first (docs/developing/mixed-cluster.md).
     pub follows_alertmanagers: bool,
-    /// How much longer this node waits before it sends, because Alertmanagers currently have earlier positions in the
-    /// cluster.
+    /// How much longer this node waits before it sends, because Alertmanagers currently come before it in the order of
+    /// sending.
     pub delay: Duration,
 }
 
@@ -148,12 +148,12 @@ pub enum Step {
     /// denied.
     Begin { log_count: u64 },
     /// This node sends without the peers' permission. The peers should not send the same notification while its request
-    /// runs, but they wait no longer than `limit`.
+    /// runs. `limit` is how long they are asked to wait for it.
     Force { log_count: u64, limit: Duration },
     /// The request in flight may take this long in total, so the peers have to keep waiting.
     Extend(Duration),
     /// The attempt has ended. For [`AttemptEnd::Notified`] the notification log must have been written already, because
-    /// the peers learn of the success only from the gossiped log entry.
+    /// the peers learn of the success only from the log entry.
     End(AttemptEnd),
 }
 
@@ -282,8 +282,8 @@ pub enum HandOver {
     AfterRetries,
     /// A peer may try at once. This is for a request that was not sent or got no answer.
     AtOnce,
-    /// A peer may try when this node's backoff ends at [`Failing::retry_at`], much as the next Alertmanager in a
-    /// cluster would. This is for a permanent failure, a refused mail login, and a request that is still connecting.
+    /// A peer may try at the time in [`Failing::retry_at`], much as the next Alertmanager in a cluster would. This is
+    /// for a permanent failure, a refused mail login, and a request that is still connecting.
     InTurn,
 }
 
