@@ -35,8 +35,8 @@ const PAUSE_FACTOR: u32 = 9;
 /// does not answer at all.
 const STATUS_LIMIT: Duration = Duration::from_secs(1);
 const LIST_LIMIT: Duration = Duration::from_secs(5);
-/// When the last Alertmanager leaves the cluster, this node imports its latest copy of that Alertmanager's alerts,
-/// unless the copy is older than this. In an older copy, too many alerts may have ended.
+/// When the last Alertmanager leaves the cluster, this node imports its latest copy of an Alertmanager's alerts, unless
+/// the copy is older than this. In an older copy, too many alerts may have ended.
 const COPY_AGE_MAX: Duration = Duration::from_secs(120);
 
 /// Where to look for the API of the Alertmanagers in the cluster: at this node's own port and route prefix. This node

@@ -97,7 +97,8 @@ impl Handler for Answerer {
 
 impl Answerer {
     /// Finds conflicts among the requests for permission to notify (`asks`) that the peer `from` has sent. Returns each
-    /// other node that already has permission for one of these notifications, with the indices of those requests.
+    /// other node that already has permission for one of these notifications although it comes after `from` in the
+    /// order of sending, with the indices of those requests.
     fn rivals(&self, from: &Name, asks: &Asks) -> BTreeMap<Name, Vec<usize>> {
         let roster = self.membership.roster();
         let mut rivals: BTreeMap<Name, Vec<usize>> = BTreeMap::new();
@@ -110,9 +111,9 @@ impl Answerer {
         rivals
     }
 
-    /// Answers the peer `from`, which asks for permission to notify. `rivals` are the nodes to which this node has
-    /// already given permission for the same notifications. The requests are first forwarded to them, because `from`
-    /// may be unable to reach them.
+    /// Answers the peer `from`, which asks for permission to notify. `rivals` are nodes that come after `from` in the
+    /// order of sending, but already have this node's permission for the same notifications. The requests are first
+    /// forwarded to them, because `from` may be unable to reach them.
     async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;

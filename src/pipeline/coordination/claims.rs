@@ -33,8 +33,8 @@ use crate::{
 };
 
 const RENEWALS_PER_PACKET: usize = 16;
-/// How long a changed claim (this node's announcement that it is about to notify, or is notifying) is delayed, so that
-/// more claims can share the same message.
+/// How long a changed claim (this node's announcement that its attempt to notify has ended or failed) is delayed, so
+/// that more claims can share the same message.
 const BATCH_WINDOW: Duration = Duration::from_millis(2);
 
 pub(super) struct ClaimDriver {
@@ -153,8 +153,8 @@ impl ClaimDriver {
 /// notification.
 impl ClaimDriver {
     /// Returns the nodes that compete with the peer `from` for the notification that it asks to send (`claim`). These
-    /// are the nodes that already have this node's permission to send it. The request has to be forwarded to them
-    /// before it is answered.
+    /// are the nodes that already have this node's permission to send it, although they come after `from` in the order
+    /// of sending. The request has to be forwarded to them before it is answered.
     pub fn rivals(&self, from: &Name, claim: &Claim, log_count: u64, roster: &Roster) -> Vec<Name> {
         self.protocol.lock().rivals(from, claim, log_count, roster, self.clock.monotonic())
     }

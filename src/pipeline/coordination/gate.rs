@@ -65,7 +65,8 @@ impl Gate {
     }
 
     /// Returns the time until which this node keeps searching for peers after it started with no saved state. Stale DNS
-    /// answers may hide peers at first. Returns `None` if the node started with state, or is not searching.
+    /// answers may hide peers at first. Returns `None` if the node started with state, has run on this data directory
+    /// before, or is not searching.
     pub fn search_until(&self) -> Option<Instant> {
         if self.began_empty.get() == Some(&true) { self.membership.view()?.search_until } else { None }
     }

@@ -40,8 +40,8 @@ pub(super) enum PeerRequest {
     /// Asks the recipient to fetch the Alertmanagers' silences and notification log on the sender's behalf. [`Asks`]
     /// only names the notifications of interest here, and requests no permission to send them.
     ReadAlertmanagers(ReadReason, Asks),
-    /// Asks for the flush times of the recipient's groups. The number is the hash of the sender's configuration, and
-    /// the recipient answers only if its own configuration has the same hash.
+    /// Asks for the flush times of the recipient's groups. The number is the hash of the content of the sender's
+    /// configuration, and the recipient answers only if its own configuration has the same hash.
     Groups(u64),
 }
 
@@ -107,18 +107,17 @@ pub(super) struct Answers {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Answer {
     pub yes: bool,
-    /// The answering node's claim, if it has announced that it is itself about to send this notification, or is sending
-    /// it.
+    /// The answering node's claim, if it is itself about to send this notification, is sending it, or has failed to.
     pub own: Option<Claim>,
     /// What the answering node has heard from third nodes: their claims (announcements) that they are about to send
-    /// this notification, or are sending it.
+    /// this notification, are sending it, or have failed to.
     pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
 }
 
-/// A message with new or renewed claims, by which nodes announce that they are about to notify or are notifying. Each
-/// comes with the name of the claiming node, where `None` means the sender of this message.
+/// A message with new or renewed claims, by which nodes announce that they are notifying, have failed or have stopped.
+/// Each comes with the name of the claiming node, where `None` means the sender of this message.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimUpdates {
     pub claims: Vec<(Option<String>, Claim)>,
@@ -192,7 +191,8 @@ pub(super) fn number(summary: &AlertSummary) -> u64 {
 }
 
 /// Whether this node's copy of an alert should be sent to a peer, given the version ([`number`]) of each copy. A newer
-/// copy is sent. So is a firing copy that the peer has as resolved, because only the full alerts show which is later.
+/// copy is sent. So is a firing copy if the peer's is resolved and has fired equally often, because only the full
+/// alerts show which is later.
 fn should_send(mine: u64, theirs: u64) -> bool {
     let is_rival = mine % 4 == 1 && theirs == mine.saturating_add(1);
     mine > theirs || is_rival

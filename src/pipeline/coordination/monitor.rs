@@ -1,6 +1,6 @@
-//! The background task that follows the cluster's membership. It updates the nodes' positions, repeats this node's
-//! announcements of the notifications that it is sending, helps to detect pauses of the process, and corrects the
-//! clock.
+//! The background tasks that follow the cluster's membership and the time. They update the nodes' positions, repeat
+//! this node's announcements of the notifications that it is sending, help to detect pauses of the process, and correct
+//! the clock.
 
 use std::sync::{
     Arc,

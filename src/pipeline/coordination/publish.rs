@@ -149,7 +149,7 @@ impl Publisher {
     }
 
     /// Sends the queued local changes to the peers. An alert is first delayed, in case a peer sends it, unless `all` is
-    /// set. Returns when to call again, or `None` if no alert is delayed.
+    /// set or this node is the first by name. Returns when to call again, or `None` if no alert is delayed.
     fn publish(&self, all: bool) -> Option<Instant> {
         let now = self.clock.monotonic();
         loop {

@@ -238,8 +238,8 @@ impl Dispatcher {
         !self.0.placer.groups_of(&blocking::read(&self.0.epoch), entry).is_empty()
     }
 
-    /// Returns the `keys` of the notification log whose group no longer exists. Returns an empty set before
-    /// [`Dispatcher::start`], because the groups are not known yet.
+    /// Returns the `keys` of the notification log whose group or integration no longer exists. Returns an empty set
+    /// before [`Dispatcher::start`], because the groups are not known yet.
     #[must_use]
     pub fn unused_keys(&self, mut keys: HashSet<LogKey>) -> HashSet<LogKey> {
         if !self.0.started.load(Ordering::Relaxed) {

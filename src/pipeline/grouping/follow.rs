@@ -20,8 +20,8 @@ impl Follower {
     }
 
     /// Aligns the group's flush times with its newest notification in the log, whichever node sent it, so that all
-    /// nodes flush together. That notification counts only if one of its alerts has kept firing since. `is_first` says
-    /// whether this is the group's first flush.
+    /// nodes flush together. That notification counts only if it listed one of the group's alerts as firing, and that
+    /// alert has not ended and fired again since. `is_first` says whether this is the group's first flush.
     ///
     /// Returns `false` if the current flush has to be skipped in favour of the next one on the new schedule.
     pub fn follow_log(

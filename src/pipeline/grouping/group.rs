@@ -77,9 +77,9 @@ pub(crate) struct Pending {
     /// The number of the last flush ([`GroupState::flushes`]) that got a follow-up attempt. A follow-up sends the
     /// resolved alerts that the delivered message left out. Each flush gets at most one.
     pub followed_up: u64,
-    /// Whether Alertmanager would already have deleted the group, if this were its only integration. Two things must
-    /// hold: the receiver awaits no "resolved", and the last flush found no firing alert. Alerts known only from disk
-    /// since a restart do not count as firing.
+    /// Whether Alertmanager would already have deleted the group, if this were its only integration. That is so if the
+    /// receiver awaits no "resolved", and the last flush found no firing alert. Alerts known only from disk since a
+    /// restart do not count as firing.
     pub outlives_group: bool,
 }
 

@@ -49,8 +49,8 @@ enum JoinedAs {
     /// The alert was restored from disk, and this update is the first from a sender or a peer since then. It may be
     /// firing or resolved.
     Confirmed,
-    /// The alert is already resolved, and Alertmanager would create a new group for it. That is the case if the group
-    /// does not exist here, or exists only because this node restored it from disk.
+    /// The alert is already resolved, and Alertmanager would create a new group for it. That is the case if a sender
+    /// has just posted it, and the group is new here or exists only because this node restored it from disk.
     OpeningEnd,
     /// The alert is already resolved when it joins, and does not count as the start of a new group.
     End,
@@ -73,8 +73,8 @@ pub(super) struct Joined {
     kind: JoinedAs,
     snapshot: AlertSnapshot,
     was_muted: bool,
-    /// Whether the alert restarts a group that Alertmanager would have deleted by now. Only an alert that a sender or a
-    /// peer has reported can do so.
+    /// Whether the alert joins a group that Alertmanager would have deleted by now, and so may restart it. Only an
+    /// alert that a sender or a peer has reported counts.
     wakes_group: bool,
     pub was_member: bool,
     /// Whether the group was empty before.
@@ -250,8 +250,8 @@ impl Joining<'_> {
         log_entries(self.nflog, self.group, self.route)
     }
 
-    /// Whether every integration has already notified the alert in `snapshot` as firing, since the alert last began to
-    /// fire.
+    /// Whether the last notification of every integration listed the alert in `snapshot` as firing, and the alert has
+    /// not ended and fired again since.
     fn is_notified_as_firing(&self, snapshot: &AlertSnapshot) -> bool {
         self.logs().all(|log| Dedup::new(log.as_deref(), None, self.now).notified_as(snapshot) == NotifiedAs::Firing)
     }

@@ -23,8 +23,8 @@ pub(crate) trait Observer: Send + Sync {
     /// Called when a resolved alert is dropped from its group because its resolution could not be notified in time.
     fn end_given_up(&self);
 
-    /// Called when `integration` has given up retrying a notification. `failed` is the sorted list of its firing
-    /// alerts. Any of them that has ended meanwhile will never be notified.
+    /// Called with the firing alerts that `integration` has given up retrying. That list, `failed`, is sorted and may
+    /// be empty. Any of them that has ended meanwhile will never be notified.
     fn never_delivered(
         &self,
         group: &Group,

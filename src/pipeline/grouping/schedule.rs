@@ -31,8 +31,9 @@ pub struct Schedule {
     /// The scheduled time of the last regular flush. It differs from `flushed_at` if an extra flush has run since, for
     /// example because of a reload.
     last_tick: Time,
-    /// The time before which logged notifications belong to an earlier group with the same key. It is set at a reload,
-    /// and when the group begins again with `group_wait`. `None` means that any notification may be this group's.
+    /// The time before which logged notifications belong to an earlier group with the same key. It is set, for example,
+    /// at a reload and when the group begins again with `group_wait`. `None` means that any notification may be this
+    /// group's.
     since: Option<Time>,
     /// When the group got its first alert.
     began_at: Time,

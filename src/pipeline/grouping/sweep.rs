@@ -42,8 +42,8 @@ impl GroupSweeper {
         }
     }
 
-    /// Removes the resolved alerts from `group` after a delivery has ended, unless another integration still has a
-    /// notification to deliver.
+    /// Removes from `group` the resolved alerts that need no more notification, after a delivery has ended. Does
+    /// nothing if another integration still has a notification to deliver.
     pub fn delivered(&self, group: &Arc<Group>) {
         let post_gaps = self.alerts.post_gaps();
         let state = &mut *group.lock();

@@ -38,7 +38,7 @@ pub enum ExpectedState {
     Received { at: Time },
     /// The alert has not been firing since `since`.
     Missing { since: Time },
-    /// No alert with the expected name has been received, so `ExpectedAlertMissing` cannot be raised for it.
+    /// This node knows no alert with the expected name, so `ExpectedAlertMissing` cannot be raised for it.
     NeverReceived,
 }
 

@@ -17,8 +17,8 @@ pub const MISSING_ALERT: &str = "ExpectedAlertMissing";
 pub const EXPECTED_LABEL: &str = "expected";
 const SEVERITY: &str = "critical";
 
-/// A mistake in the matchers of a route for `ExpectedAlertMissing`. With it, the route does not name any alert whose
-/// absence is to be reported.
+/// A configuration mistake in a route for the alert `ExpectedAlertMissing`. Such a route's matchers should name alerts
+/// that must keep arriving, such as `Watchdog`. The mistake keeps the route from reporting any of them as missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RouteFault {
     #[error("this route for {MISSING_ALERT} lists no names: nothing is expected by it")]

@@ -511,7 +511,7 @@ fn repeatable(record: &Record<'_>, decision: &Decision, sent: &[AlertHash]) -> O
 }
 
 /// Mixes the start times of the group's alerts into `signature`, the hash by which the decision log recognises repeats.
-/// An alert that fires again during a long outage thus gets its own entry, although the message is the same.
+/// An alert that fires again during a long outage thus gets its own entry, although the message has the same alerts.
 fn with_starts(signature: Signature, state: &GroupState) -> Signature {
     let starts = state.members.iter().map(|member| shown_start(&member.entry.lock()).timestamp());
     signature.with(starts.fold(0, i64::wrapping_add).cast_unsigned())

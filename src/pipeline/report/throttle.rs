@@ -15,7 +15,7 @@ pub(super) struct Throttle(HashMap<IntegrationKey, Streak>);
 struct Streak {
     since: Instant,
     logged_at: Instant,
-    /// The number of this integration's failed attempts since a failure was last logged.
+    /// The number of this integration's failures since one was last logged.
     unlogged: u64,
 }
 

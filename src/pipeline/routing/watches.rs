@@ -64,7 +64,7 @@ impl Watched {
         Labels::from_pairs(common.into_iter().chain(more.iter().copied()))
     }
 
-    /// Returns the integrations whose failed deliveries the alert `NotificationUndelivered` could report. Two kinds of
+    /// Returns the integrations whose failed deliveries the alert `NotificationUndelivered` should report. Two kinds of
     /// receiver are left out: unused ones, and those that only get `NotificationUndelivered` through a route for it.
     #[must_use]
     pub fn possible(config: &Config, router: &Router) -> BTreeSet<Watched> {
@@ -124,8 +124,9 @@ impl Watches {
     }
 }
 
-/// Whether a route in `config` would deliver a `NotificationUndelivered` alert about one failing receiver. `alarm` has
-/// that alert's labels: `receiver` names the receiver, and the optional `integration` a kind of integration.
+/// Whether a fallback route in `config` would deliver a `NotificationUndelivered` alert about one failing receiver.
+/// `alarm` has that alert's labels: `receiver` names the receiver, and the optional `integration` a kind of
+/// integration.
 #[must_use]
 pub fn is_watched(config: &Config, alarm: &Labels) -> bool {
     let router = Router::new(&config.route);

@@ -73,8 +73,8 @@ impl AlarmRaiser<'_> {
     }
 
     /// Returns the post that raises one `NotificationUndelivered` for all `alerts`. Returns `None` if it is too early,
-    /// or if no route would take it. `is_storm` says that [`SINGLE_ALARMS_MAX`] is reached, in which case the alert is
-    /// never raised ahead of time.
+    /// or if no route for `NotificationUndelivered` would take it. `is_storm` says that [`SINGLE_ALARMS_MAX`] is
+    /// reached, in which case the alert is never raised ahead of time.
     fn post(&self, alerts: &[&FailedFirstAttempt], is_storm: bool) -> Option<Posted<'static>> {
         let now = self.lookup.now;
         let first = alerts.first()?;
