@@ -110,7 +110,7 @@ pub(super) struct Answer {
     /// The answering node's claim, if it is itself about to send this notification, is sending it, or has failed to.
     pub own: Option<Claim>,
     /// What the answering node has heard from third nodes: their claims (announcements) that they are about to send
-    /// this notification, are sending it, or have failed to.
+    /// this notification, or are sending it.
     pub others: Vec<RelayedClaim>,
     pub log: Option<Blob>,
     pub alerts: Vec<Blob>,
