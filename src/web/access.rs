@@ -22,7 +22,7 @@ const NAME_BYTES_MAX: usize = 320;
 const FORWARDING_HEADERS: [&str; 5] =
     ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
 
-/// Whether this node refused a post of alerts with a 403 in the last 10 minutes. If so, the web UI and
+/// Whether this node refused a post of alerts for lack of permission in the last 10 minutes. If so, the web UI and
 /// `carillonctl cluster doctor` show a warning. Both arguments are Unix times in seconds, and a `last_refusal` of 0
 /// means never.
 #[must_use]
@@ -48,7 +48,8 @@ pub enum Role {
     Full,
     ReadOnly,
     SendOnly,
-    /// The role of a request that a trusted proxy forwarded without naming a user. Such a request may only read.
+    /// The role of a request that a trusted proxy forwarded without naming a user, when a `--web.may-silence` rule is
+    /// configured. Such a request may only read.
     Unnamed,
     /// The role of a request that a trusted proxy forwarded without a user name, when no `--web.may-silence` rule is
     /// configured. Such a client may be Prometheus or a configuration reloader, so it may do almost everything. It may

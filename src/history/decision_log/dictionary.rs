@@ -68,8 +68,8 @@ struct WrittenGroup {
 }
 
 impl Groups {
-    /// Remembers that the aggregation `group` of `receiver` is written to the decision log. Returns the hash by which
-    /// decisions refer to the group, and `true` if the group was not in this cache yet.
+    /// Remembers that the aggregation `group` of `receiver` is written to the current file or answer. Returns the hash
+    /// by which decisions refer to the group, and `true` if the group was not in this cache yet.
     fn number(&mut self, group: &Arc<Group>, receiver: &Arc<str>) -> (u64, bool) {
         let spread = (Arc::as_ptr(group).addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let slot = usize::try_from(spread).unwrap_or(0) & (self.slots.len() - 1);

@@ -18,8 +18,8 @@ pub struct Cursor {
     /// For each node, by name, the decision id at which paging continues. The next page takes only smaller ids from
     /// that node.
     below: BTreeMap<Arc<str>, u64>,
-    /// The time at which the previous page ended. A node without an id in this cursor, such as one that did not answer
-    /// before, continues with its decisions at or before this time.
+    /// The time of the last decision on the previous page. It is used for nodes that have no entry in `below`, such as
+    /// one that did not answer before. The next page takes only decisions at or before this time from them.
     until: Time,
 }
 

@@ -34,7 +34,7 @@ pub struct Decision {
     pub group: Arc<Group>,
     /// The time at which the flush began.
     pub tick: Option<Time>,
-    /// Until when the dispatcher waits after this decision. If no notification was needed, this is the time of the next
+    /// When the next step is expected after this decision. If no notification was needed, this is the time of the next
     /// repeat. If a peer is to send, it is when this node checks whether the peer did. After a failure, it is the time
     /// of the retry.
     pub until: Option<Time>,
@@ -396,7 +396,8 @@ pub struct Attempt {
     /// that was sent, such as a failed template, or is `None`.
     pub error: Option<String>,
     /// The category of a failure, as in the label `reason` of the metrics for failed notifications. After a success, it
-    /// is [`Attempt::SHORTENED`] if the text was truncated, or `None`.
+    /// is [`Attempt::SHORTENED`] if truncation may have removed other alerts than those in [`Decision::cut`], or
+    /// `None`.
     pub kind: Option<Arc<str>>,
     /// Whether this node, after this failed attempt, leaves the retry to the node with the next peer position.
     pub handed_over: bool,
@@ -416,7 +417,7 @@ impl Attempt {
 /// A summary of the notification log's entry after a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Logged {
-    /// How many notifications have been sent for this group and integration, according to the notification log.
+    /// How many notifications the notification log has counted for this group and integration.
     pub notifications: u64,
     pub at: Time,
 }

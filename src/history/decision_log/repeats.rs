@@ -70,7 +70,7 @@ pub struct Run {
 #[derive(Debug)]
 struct Counter {
     id: u64,
-    /// The silences that mute alerts at each repetition of the decision.
+    /// The silences that muted alerts in the repeated decision. Each repetition means that they muted the alerts again.
     silenced: Box<[Silenced]>,
     /// When the repeated decision was first made, in microseconds since 1970 like the other times in this struct.
     began: i64,
@@ -188,10 +188,10 @@ impl Runs {
     }
 
     /// Does the periodic clean-up of the counters of repeated decisions. Removes the counters that are no longer used,
-    /// and updates `activity`, the index of when each silence last muted alerts.
+    /// and adds their silences to `activity`, the index of when each silence last muted alerts.
     ///
-    /// Returns the counts that must now be written to the log, sorted by id. A count is returned if its counter was
-    /// removed, or if it was last written at least [`WRITE_INTERVAL`] ago.
+    /// Returns the counts that must now be written to the log, sorted by id. A count that has grown is returned if its
+    /// counter was removed, or if it was last written at least [`WRITE_INTERVAL`] ago.
     pub fn sweep(&mut self, now: Time, activity: &mut ActivityIndex) -> Vec<Repeat> {
         let mut rest = Vec::new();
         let silenced = &mut self.silenced;

@@ -61,8 +61,8 @@ pub enum Gap {
     Short,
     /// The history starts later than requested, because its older part did not fit into memory.
     TooLarge,
-    /// The named node's decision log is missing from the history: the node did not answer, has the log switched off, or
-    /// began it too late. That node's notifications are known only from the other nodes.
+    /// The named node's decision log is wholly or partly missing from the history: the node did not answer, has the log
+    /// switched off, or began it too late. That node's notifications are known only from the other nodes.
     Node(Arc<str>, Answered),
     /// Some alerts may be missing from the history, because the decision log lists only a limited number of alerts for
     /// each flush of a group.
@@ -92,7 +92,7 @@ pub struct Notified {
     /// The alerts that a limit such as `max_alerts` kept out of the message, sorted. They are also in `firing` or
     /// `resolved`. Empty if the sending node's decision log is not available.
     pub cut: Box<[Fingerprint]>,
-    /// Whether the message's text was truncated. If so, alerts may be missing from it, and it is not known which.
+    /// Whether the message's text was truncated in such a way that it may lack other alerts than those in `cut`.
     pub is_shortened: bool,
     /// Whether the message had a firing alert. This can be true although `firing` is empty, because the decision log
     /// does not list all alerts of a large group.

@@ -44,8 +44,9 @@ pub struct Report {
     /// deleted. An acknowledgement is a silence whose comment starts with `ACK!`. `None` if the report's whole period
     /// is covered.
     pub acknowledgements_from: Option<Time>,
-    /// The number of notifications about heartbeat alerts, which always fire, and about the test alerts of
-    /// `carillonctl cluster drill`. The report's other figures leave them out.
+    /// The number of "firing" notifications that the report's other figures leave out. They are those about heartbeat
+    /// alerts, which always fire, and about the test alerts of `carillonctl cluster drill`. 0 if the report includes
+    /// them.
     pub heartbeats_left_out: usize,
     pub total: Row,
     /// The report's statistics for each integration of each receiver, one row each.
@@ -97,8 +98,8 @@ pub struct Row {
     /// The highest number of times that any one alert started to fire and was notified.
     pub most_firings: usize,
     pub acknowledged: usize,
-    /// The median time from an alert's first notification until someone acknowledged it with an `ACK!` silence. `None`
-    /// if no alert was acknowledged.
+    /// The median time from the first notification of an alert's firing until someone acknowledged it with an `ACK!`
+    /// silence. `None` if no alert was acknowledged.
     pub seconds_to_acknowledge: Option<i64>,
 }
 

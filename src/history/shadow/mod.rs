@@ -169,8 +169,8 @@ impl ShadowLog {
     }
 
     /// Parses the file `name`, which holds JSON lines for the comparison with Alertmanager. If `wants_readings` is
-    /// true, returns only the lines on how each poll of Alertmanager went ([`Reading`]). If it is false, returns all
-    /// other lines. Sets `is_damaged` if the file or a wanted line is unreadable.
+    /// true, returns only the lines on how polls of Alertmanager went ([`Reading`]). If it is false, returns all other
+    /// lines. Sets `is_damaged` if the file or a wanted line is unreadable.
     fn read_lines(&self, name: &str, wants_readings: bool, is_damaged: &Cell<bool>) -> Vec<Line> {
         let Ok(file) = self.disk.read(&format!("{DIRECTORY}/{name}")) else {
             is_damaged.set(true);

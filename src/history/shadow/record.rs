@@ -29,10 +29,10 @@ pub enum Line {
 pub struct Reading {
     pub at: Time,
     /// Whether this is the first stored poll of Alertmanager since this node started. If so, the time since the
-    /// previous poll counts as downtime.
+    /// previous stored poll counts as downtime.
     pub is_first: bool,
-    /// The problem that prevents the comparison with Alertmanager from this poll until the next, as a text for users.
-    /// `None` if there is no problem.
+    /// The problem that prevents the comparison with Alertmanager from this poll until the next stored one, as a text
+    /// for users. `None` if there is no problem.
     pub trouble: Option<String>,
     #[serde(default)]
     pub configurations: ConfigMatch,
@@ -107,7 +107,8 @@ pub struct Notices {
 pub struct Timing {
     /// The maximum delay in seconds with which this node sees a change in the Alertmanager that it polls.
     pub lag_seconds: i64,
-    /// When `group_wait` ends, if the alert created a new aggregation group. `None` if it joined an existing one.
+    /// When `group_wait` ends, if the alert created a new aggregation group. `None` if it joined an existing one, or
+    /// may have.
     pub first_flush: Option<Time>,
     /// The deadline for the alert's first notification. It is set to the current time when a poll of Alertmanager first
     /// shows that the alert has been unmuted long enough for a flush. `None` until then.

@@ -121,8 +121,9 @@ pub(super) fn compare(
 
 impl Sums {
     /// Adds one period in which an alert fired to the comparison of Carillon with Alertmanager, and lists it if they
-    /// notified differently. It counts once per receiver, with the worst result among that receiver's integrations. In
-    /// a tie, the integration that Alertmanager notified first is listed.
+    /// notified differently, or if Alertmanager's notification could not be compared. It counts once per receiver, with
+    /// the worst result among that receiver's integrations. In a tie, the integration that Alertmanager notified first
+    /// is listed.
     fn add_firing(&mut self, firing: &SeenFiring, fingerprint: Fingerprint, coverage: &Coverage, now: Time) {
         for (receiver, notices) in &firing.receivers {
             let named = |integration: &str| Difference {

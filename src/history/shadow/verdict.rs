@@ -12,9 +12,9 @@ use super::{
 };
 use crate::base::clock::Time;
 
-/// The tolerance for comparing the times of Alertmanager's and Carillon's notifications while polls of Alertmanager
-/// fail. Notifications this close together count as simultaneous. It is the usual delay of polling, because the
-/// measured delay may be far longer after failed polls.
+/// The tolerance for comparing the times of Alertmanager's and Carillon's notifications when this node could not follow
+/// Alertmanager for a time ([`Gap`]). Notifications this close together count as simultaneous. It is the usual delay of
+/// polling, because the measured delay may be far longer after failed polls.
 const APART_IN_GAP_MAX: TimeDelta = TimeDelta::seconds(4);
 
 /// How Carillon's notification of a firing compares with Alertmanager's. The variants are ordered from worst to best.
@@ -117,9 +117,12 @@ impl Case<'_> {
         })
     }
 
-    /// Whether a delay between Alertmanager's notification (at `theirs`) and Carillon's (at `ours`) cannot be judged.
-    /// That is so if it exceeds [`APART_IN_GAP_MAX`] and polling Alertmanager was interrupted before the later one.
-    /// This node then cannot know when the notification was due, or whether its copy of the alert still fired.
+    /// Whether Alertmanager and Carillon notified at different times, and this node cannot tell if one of them was
+    /// late. `theirs` is the time of Alertmanager's notification, and `ours` that of Carillon's.
+    ///
+    /// Returns `true` if the times are more than [`APART_IN_GAP_MAX`] apart, and this node lost track of Alertmanager
+    /// at some point between the alert's start and the later time. It then cannot know when the notification was due,
+    /// or whether its copy of the alert still fired.
     fn are_apart_in_gap(&self, theirs: Time, ours: Time) -> bool {
         (ours - theirs).abs() > APART_IN_GAP_MAX && self.has_gap_until(ours.max(theirs))
     }

@@ -30,8 +30,8 @@ pub(super) struct SlowClocks(Mutex<Window>);
 struct Window {
     since: Time,
     has_warned: bool,
-    /// For each alert that arrived after its end: its latest `endsAt`, and how often that has moved forward. The key is
-    /// the fingerprint and `startsAt`.
+    /// For up to [`WATCHED_MAX`] alerts that arrived more than [`LATE`] after their end: each alert's latest `endsAt`,
+    /// and how often that has moved forward. The key is the fingerprint and `startsAt`.
     ends: HashMap<(Fingerprint, Time), (Time, u8)>,
 }
 

@@ -48,7 +48,7 @@ pub(super) enum Target<'p> {
     Ui(Endpoint<'p>),
     /// One of the server's own pages, with its label for metrics.
     Page(Page, &'static str),
-    /// The request is to be redirected permanently to this cleaned path, whatever its method, because its own path has
+    /// The request is to be redirected permanently to this cleaned path, whatever its method. Usually its own path has
     /// doubled slashes or dot segments.
     Moved(String),
     /// The request is to be redirected to this known path, which differs from its own only in case or a trailing slash.
@@ -142,8 +142,9 @@ impl Routes {
         self.find(&decoded).map_or(Target::NotFound, |(.., methods)| Target::Methods(names(methods)))
     }
 
-    /// Returns the permission that a request requires. A POST or other write to an unknown path is treated as a post of
-    /// alerts. So a Prometheus with a wrong URL gets the error or redirect that shows its mistake, rather than a 403.
+    /// Returns the permission that a request requires. A POST or other write that would only get an error or a redirect
+    /// is treated as a post of alerts. So a Prometheus with a wrong URL gets the error or redirect that shows its
+    /// mistake, rather than a 403.
     pub fn need(&self, method: &Method, path: &str) -> Need {
         let need = match self.target(method, path) {
             Target::Api(path) => api::need(method, path),

@@ -162,7 +162,7 @@ pub fn unmarshal_error(kind: Kind, into: &str) -> String {
     format!("json: cannot unmarshal {} into {into}", kind.name())
 }
 
-/// One posted alert while it is being parsed, with the first errors about fields of the wrong JSON type.
+/// One posted alert while it is being parsed, with the first errors about fields of the wrong type or format.
 ///
 /// Alertmanager decodes an alert in two passes: annotations and times first, then the rest. So `times_error` takes
 /// precedence over `labels_error`, whatever the order of the keys.
@@ -215,8 +215,8 @@ pub fn keep_first_error(error: &mut Option<String>, result: Result<(), String>) 
 /// a value of the wrong type, which has been skipped.
 pub type Typed<T> = Result<Result<T, String>, SyntaxError>;
 
-/// Reads a JSON object of strings, such as an alert's `labels`, into `map`. As in Go, if an alert has the field twice,
-/// the second object adds to the first, and a JSON null clears `map`. `field_path` names the field in errors.
+/// Reads a JSON object of strings, such as an alert's `labels`, into `map`. As in Go, if the field occurs twice, the
+/// second object adds to the first, and a JSON null clears `map`. `field_path` names the field in errors.
 pub fn read_map<'a>(reader: &mut Reader<'a>, field_path: &str, map: &mut Option<Pairs<'a>>) -> Typed<()> {
     match reader.kind()? {
         Kind::Null => {
