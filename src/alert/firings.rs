@@ -77,9 +77,9 @@ pub(super) fn follows(lower: &Alert, higher: &Alert) -> bool {
     lower.firing_number < higher.firing_number && lower.has_fired() && higher.ends_at.is_some_and(|end| end < began)
 }
 
-/// Whether the copy `new` is a later firing of the alert than the resolved copy `old`, although its `firing_number` is
-/// not higher. That is assumed if a node first received `new` long after `old` ended (more than `HOLD`). The starts are
-/// not compared, because a script may reuse its start.
+/// Whether the copy `new` is a later firing of the alert than the copy `old`, which a post resolved, although the
+/// `firing_number` of `new` is not higher. That is assumed if a node first received `new` long after `old` ended (more
+/// than `HOLD`). The starts are not compared, because a script may reuse its start.
 pub(super) fn came_long_after(new: &Alert, old: &Alert) -> bool {
     let is_later = |end: Time| new.accepted_at - end.max(old.accepted_at) > clock::delta(HOLD);
     old.explicit && new.firing_number <= old.firing_number && new.has_fired() && old.ends_at.is_some_and(is_later)

@@ -30,16 +30,16 @@ pub enum Change {
     /// whether the alert also changed in a way that has to be sent to the peers.
     Confirmed { is_news: bool },
     /// The alert was posted again with the same content, but still has to be written to disk and sent to the peers.
-    /// Either its end has moved much later, or this is its second post. That matters because an alert that was posted
-    /// only once is treated differently after a restart.
+    /// Either its end has moved much later, or a second post has shown that it is not a one-time event. That matters
+    /// because such an event is treated differently after a restart.
     Extended,
     /// The alert was posted again with the same content, so only its `ends_at` and `updated_at` moved.
     Refreshed,
 }
 
 impl Change {
-    /// Whether the alert has to be written to disk after this change. A routine repeat of a post does not need that,
-    /// even if it brings new annotations.
+    /// Whether the alert has to be written to disk after this change. A routine repeat of a post does not need that.
+    /// For a frequently posted alert, neither do new annotations.
     #[must_use]
     pub fn needs_disk_write(self) -> bool {
         self.is_news() && self != Change::Reworded

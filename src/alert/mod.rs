@@ -289,7 +289,7 @@ impl Entry {
     }
 
     /// Whether the alert was loaded from disk, has not been confirmed since, and may have been resolved while the node
-    /// was down. An alert that is posted only once (see [`Alert::is_event`]) is trusted until its end.
+    /// was down. A one-time event (see [`Alert::is_event`]) is trusted until its end.
     #[must_use]
     pub fn may_be_stale(&self, now: Time) -> bool {
         if self.source() != Source::Disk {
@@ -306,8 +306,8 @@ impl Entry {
         self.weight.load(Ordering::Relaxed) as usize
     }
 
-    /// Returns a hash of the set of receivers to which the alert is routed. The store adds up memory use per set, and
-    /// evicts alerts from the largest set when memory is full.
+    /// Returns a hash of the set of receivers to which the alert is routed. The store adds up memory use per set, to
+    /// share the memory budget fairly among the sets.
     #[must_use]
     pub fn destination(&self) -> u16 {
         self.destination.load(Ordering::Relaxed)

@@ -243,7 +243,7 @@ impl Expansion {
         }
     }
 
-    /// Masks the values of environment variables in `error`. A message about a setting that contains a variable is
+    /// Masks the values of environment variables in `error`. A message about a value that contains a variable is
     /// replaced entirely, because it may quote any part of the value. `file` is the text of the configuration file.
     pub(super) fn hide_from(&self, error: ConfigError, file: &str) -> ConfigError {
         let ConfigError::Invalid { message: said, mut faults } = error else { return error };

@@ -132,9 +132,9 @@ impl<'p> ExtraFile<'p> {
             .map(|(_, value)| *value)
     }
 
-    /// Returns a message for each part of the `--config.extra-file` that has no effect: a second YAML document, or a
-    /// receiver that the `main` file does not define. `own` are the extra file's receivers. These are not errors, so
-    /// that the extra file cannot block changes to the main file.
+    /// Returns a message for each part of the `--config.extra-file` that has no effect: a second YAML document, or the
+    /// integrations of a receiver that the `main` file does not define. `own` are the extra file's receivers. These are
+    /// not errors, so that the extra file cannot block changes to the main file.
     pub fn ignored_parts(&self, main: &File, own: &[Receiver]) -> Vec<String> {
         let known: HashSet<&String> = main.receivers.iter().map(|receiver| &receiver.name).collect();
         let mut parts = Vec::new();

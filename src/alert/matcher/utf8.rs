@@ -120,8 +120,8 @@ impl<'a> Parser<'a> {
         })
     }
 
-    /// Parses a label name or value, quoted or not. If the next token is neither, the error says that `expected` was
-    /// expected.
+    /// Parses a label name or value, quoted or not. If the next token is neither, the error ends with the text
+    /// `expected`.
     fn text(&mut self, expected: &'static str) -> Result<String, MatcherError> {
         match self.advance(expected)? {
             Some(Token { kind: Kind::Word, text, .. }) => Ok(text.to_owned()),

@@ -1,5 +1,6 @@
 //! Finds the configuration keys that name secret or certificate files. It works on the fully loaded configuration,
-//! where inheritance, variables and relative paths are already resolved, so each path is the one that will be opened.
+//! where each path is the one that will be opened: inherited, with its variables expanded, and for most keys resolved
+//! against the configuration's folder.
 
 use std::{collections::HashSet, path::Path};
 

@@ -47,7 +47,7 @@ pub struct SecretFile {
     was_loaded_empty: bool,
 }
 
-/// A secret or certificate file that cannot be used: what is wrong with it, and the first configuration key that names
+/// A secret or certificate file that cannot be used: what is wrong with it, and the first configuration key that needs
 /// it.
 #[derive(Debug)]
 pub struct Unusable<'f> {

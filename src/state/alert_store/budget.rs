@@ -19,8 +19,8 @@ use crate::{
 /// The estimated number of bytes that an alert takes in all tables of a node, apart from its texts.
 const ALERT_BYTES: usize = 600;
 /// An alert of at most this many bytes is protected from eviction if it is the only one with its `alertname`: it does
-/// not give way to another name. Otherwise, in a storm of many names, each new alert would evict the previous one
-/// before that was notified.
+/// not give way to another name with the same receivers. Otherwise, in a storm of many names, each new alert would
+/// evict the previous one before that was notified.
 const SINGLE_BYTES_MAX: usize = 16 << 10;
 
 /// Returns the estimated memory use of `alert` in bytes, which counts towards `--alerts.max-memory`.
@@ -103,8 +103,8 @@ impl NameId {
 struct Destination {
     bytes: usize,
     /// The alert names that are routed to one set of receivers, sorted to choose an alert to evict. Each element says
-    /// whether the name may lose an alert, how many bytes its alerts use, and which name it is. The last element is the
-    /// first to lose an alert.
+    /// whether the name may lose an alert to another name in this set, how many bytes its alerts use, and which name it
+    /// is. The last element is the first to lose an alert.
     names: BTreeSet<(bool, usize, NameId)>,
 }
 

@@ -40,9 +40,10 @@ fn pop(list: &mut Vec<Fingerprint>, entries: &Entries, now: Time) -> Option<Fing
 }
 
 impl EvictionCandidates {
-    /// Picks a resolved or unconfirmed alert to evict, so that a new alert with the `alertname` `name` fits into
-    /// memory. `None` if none is suitable. An alert with the same name is the first choice. The second is one that was
-    /// loaded from disk and may have ended meanwhile.
+    /// Picks a resolved or unconfirmed alert to evict, so that a new alert fits into memory. `None` if none is
+    /// suitable. `name` identifies the `alertname` and the receivers of the alert that would be evicted otherwise, or
+    /// of the new alert if there is no such alert. A candidate with that name and those receivers is the first choice.
+    /// The second is one that was loaded from disk and may have ended meanwhile.
     ///
     /// If `from_any_name` is set, the third choice is a candidate with another name but the same receivers. The caller
     /// does not set it for an alert storm, because an evicted alert may lose its "resolved" notification.

@@ -210,8 +210,8 @@ impl Alerts {
         self.memory_max.store(bytes, Ordering::Relaxed);
     }
 
-    /// Sets the function that maps an alert to its set of receivers. When memory is full, alerts are evicted from the
-    /// set that uses the most.
+    /// Sets the function that maps an alert to its set of receivers. When memory is full, a set that uses much more
+    /// than another has to give way to it.
     pub fn set_routing(&self, routing: Routing) {
         self.write().set_routing(routing);
     }
@@ -262,7 +262,7 @@ impl Alerts {
 
     /// Returns the facts that tell whether this node may have missed posts of alerts, such as a recent restart. As a
     /// side effect, if the process has just resumed from a long pause, it gives Prometheus time to post alerts again
-    /// before they expire.
+    /// before they are notified as resolved.
     #[must_use]
     pub fn post_gaps(&self) -> PostGaps {
         // The lock keeps another caller from finding the pause already taken, but the grace periods not yet set.

@@ -368,9 +368,9 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
     }
 }
 
-/// Applies `posted` to an alert that is already stored, and returns the kind of change. `missed` is an output that
-/// helps to detect a load balancer: it collects the latest time at which an alert was posted to a peer but not to this
-/// node.
+/// Applies `posted` to an alert that is already stored, and returns the kind of change. If this post keeps the alert
+/// firing and the previous one went only to a peer, `missed` is set to the time of that previous post, unless it
+/// already holds a later time. The caller takes that as a sign of a load balancer.
 fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
     let mut alert = entry.lock();
     let source = entry.source();

@@ -26,7 +26,7 @@ pub struct ListedBatch {
 
 impl LogEntry {
     /// Converts `batch`, a log entry written by Alertmanager, to Carillon's form. `before` is this node's entry for the
-    /// same group and integration, if it has one.
+    /// same group and integration, or `None` to convert `batch` on its own.
     ///
     /// Alertmanager does not count an alert's firings, so the counts are inferred from `before`. A notification has all
     /// firing alerts of its group, so an alert of `before` that is missing from a newer `batch` has ended.

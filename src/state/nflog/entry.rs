@@ -31,8 +31,8 @@ pub struct LogEntry {
     /// The time of the group's flush that led to the newest notification. All nodes count later flushes and
     /// `repeat_interval` from this time, so a slow receiver does not shift them.
     pub due_at: Time,
-    /// When the log entry expires, and is no longer sent to peers. An expired entry is not deleted while it lists a
-    /// stored alert as firing, because the next flush of the group may extend the entry.
+    /// When the log entry expires, and is no longer sent to peers. An expired entry is not deleted while its group
+    /// exists and it lists a stored alert as firing, because the next flush of the group may extend the entry.
     pub expires_at: Time,
     /// The data that the integration keeps about the group, such as the id of a chat thread.
     pub receiver_data: ReceiverData,

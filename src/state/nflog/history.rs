@@ -11,8 +11,8 @@ use crate::{
 
 /// When and by which node an alert was last notified as firing.
 ///
-/// `answered_at` and `requested_at` may come from different requests, because a merge takes the latest of each. They
-/// differ if a node is paused during its request, and sees the answer only after other nodes have sent newer requests.
+/// `answered_at` and `requested_at` may come from different requests, because a merge takes the latest of each. That
+/// happens if a node is paused during its request, and sees the answer only after other nodes have sent newer requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fired {
     /// When the receiver last answered a notification that had this alert as firing.
@@ -24,7 +24,7 @@ pub struct Fired {
     /// How often the alert had fired, counting from 1, when the notification at `requested_at` was sent.
     pub firing_number: u64,
     /// When the alert was last notified as resolved, according to the node that sent this "firing" notification. `None`
-    /// if that node knew of no "resolved". A merge uses it to put the two notifications in order without comparing the
+    /// if that node knew of no "resolved". It is used to put the two notifications in order without comparing the
     /// nodes' clocks.
     pub saw: Option<Time>,
 }
@@ -42,8 +42,8 @@ pub struct Resolved {
     /// The alert's end, as the notification gave it.
     pub ends_at: Time,
     /// When the alert was last notified as firing, according to the node that sent this "resolved" notification. `None`
-    /// if that node knew of no "firing". A merge uses it to put the two notifications in order without comparing the
-    /// nodes' clocks.
+    /// if that node knew of no "firing". It is used to put the two notifications in order without comparing the nodes'
+    /// clocks.
     pub saw: Option<Time>,
 }
 

@@ -378,8 +378,8 @@ impl Nflog {
     }
 
     /// Shrinks the encoded log entry `record` by dropping the histories of alerts that were notified as resolved long
-    /// ago. The fields that Alertmanager reads stay complete. `None` if there is nothing to drop, or if `record` is
-    /// invalid.
+    /// before the entry's last notification. The fields that Alertmanager reads stay complete. `None` if there is
+    /// nothing to drop, or if `record` is invalid.
     #[must_use]
     pub fn without_old_resolutions(record: &[u8]) -> Option<Vec<u8>> {
         Some(MeshEntry::decode(record).ok()?.without_old_resolutions()?.encode_to_vec())

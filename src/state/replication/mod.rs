@@ -49,8 +49,8 @@ pub enum Merged {
     /// The peer's record changed an alert, which now has to be passed to the notification pipeline. The fields are the
     /// alert's entry in the store, the kind of change, and the copy that the peer sent.
     Alert(Arc<Entry>, Change, Alert),
-    /// The peer's alert was ignored, because it is new to this node and the peer has a different configuration. A
-    /// receiver of the same name may stand for different people on the two nodes.
+    /// The peer's alert was ignored, because the alert or its latest firing is new to this node, and the peer has a
+    /// different configuration. A receiver of the same name may stand for different people on the two nodes.
     ConfigMismatch,
 }
 

@@ -272,7 +272,8 @@ impl Silences {
 
     /// Creates the next occurrence of a recurring silence, once the current one has started. Returns two silences: the
     /// next occurrence, then `silence` with its recurrence removed. The order matters, because a peer that received
-    /// only the second would never create the next occurrence. `None` if `silence` is not recurring or has not started.
+    /// only the second would never create the next occurrence. The next occurrence is left out if it already exists, or
+    /// if `silence` is past its retention. `None` if `silence` is not recurring or has not started.
     fn recur(&self, silence: &Silence, table: &SilenceTable, now: Time) -> Option<Vec<Silence>> {
         let Recurrence { current, next } = renewal::recurrence(silence, self.config.retention, now)?;
         if next.is_none() {

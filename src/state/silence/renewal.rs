@@ -34,7 +34,8 @@ const ACK_STEP: TimeDelta = TimeDelta::minutes(5);
 
 impl Silence {
     /// Returns the rest of the comment if it begins with `ACK!`. That prefix makes the silence an acknowledgement,
-    /// which is extended while a matching alert fires. `None` for any other silence.
+    /// which is extended while a matching alert fires. `None` for any other silence, and if acknowledgements are
+    /// disabled.
     #[must_use]
     pub fn acknowledgement(&self) -> Option<&str> {
         if !self.may_acknowledge {
@@ -51,7 +52,7 @@ impl Silence {
 
     /// Returns the part of the silence's comment that a person wrote, without a leading schedule. When a recurring
     /// silence starts, its comment loses the prefix `EVERY!` but keeps the schedule. For `tuesday 02:00-04:00
-    /// Europe/Berlin backup`, this returns `backup`.
+    /// Europe/Berlin backup`, this returns `backup`. A comment that still begins with `EVERY!` is returned whole.
     #[must_use]
     pub fn free_text(&self) -> &str {
         let comment = self.comment.trim();

@@ -12,7 +12,8 @@ use crate::{
 pub struct User {
     pub name: Option<String>,
     /// Whether the user's name replaces the `createdBy` that the request gives for a silence. It is `false` for users
-    /// who authenticate to the API, because tools such as karma and Grafana use one account for many people.
+    /// who log in to the API directly rather than through a trusted proxy, because tools such as karma and Grafana use
+    /// one account for many people.
     pub is_author: bool,
     pub rights: Rights,
 }

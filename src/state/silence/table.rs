@@ -172,7 +172,7 @@ impl SilenceTable {
     }
 
     /// Files the silence with the sequence number `slot` as pending, active or ended. A pending or active silence is
-    /// also added to the index by labels.
+    /// also added to the index by labels, unless its matchers are invalid.
     fn track_state(&mut self, slot: Slot, now: Time) {
         let Some(entry) = self.records.get_mut(&slot) else { return };
         let silence = &entry.silence;
