@@ -54,7 +54,7 @@ pub struct DataSource<'a> {
     /// entry counts as `false`.
     pub known: &'a [bool],
     pub external_url: &'a Arc<str>,
-    /// The time of the notification. Alerts that end later are shown as firing, and the others as resolved.
+    /// The time of the notification. Alerts that have ended by then are shown as resolved, and the others as firing.
     pub now: Time,
 }
 

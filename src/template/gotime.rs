@@ -78,7 +78,7 @@ impl Moment {
     }
 
     /// Returns an alert's timestamp `at` in `zone`, the UTC offset with which the client posted it. As in Go, an offset
-    /// that equals the system zone's is shown as that zone, with its abbreviation.
+    /// that equals the system zone's at that time is shown as that zone, with its abbreviation.
     pub fn posted(at: Time, zone: crate::alert::Zone) -> Self {
         let zone = match zone.seconds() {
             Some(0) => Zone::Utc,

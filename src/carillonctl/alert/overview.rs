@@ -190,8 +190,8 @@ impl Widths {
     }
 }
 
-/// Pads `text`, which is `used` characters wide, to the `available` width of its table column, and appends the space
-/// between columns. Returns an empty string if `available` is 0.
+/// Pads `text`, which is `used` terminal columns wide, to the `available` width of its table column, and appends the
+/// space between columns. Returns an empty string if `available` is 0.
 fn padded(text: &str, used: usize, available: usize) -> String {
     if available == 0 {
         return String::new();

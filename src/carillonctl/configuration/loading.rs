@@ -78,8 +78,8 @@ pub fn template_places(places: &[Place]) -> HashMap<&str, &Place> {
     places.iter().filter(|place| place.path.starts_with("templates[")).map(|place| (&*place.path, place)).collect()
 }
 
-/// Redirects the template patterns of `loaded` to the local directories given by `--template.dir`. Returns a note for
-/// each pattern that matches no file.
+/// Redirects the template patterns of `loaded` to the local directories given by `--template.dir`, except relative
+/// patterns that already match a file. Returns a note for each pattern that matches no file.
 pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
     let patterns = template_places(places);
     let mut notes = Vec::new();

@@ -165,9 +165,12 @@ impl<'a> DrillNodes<'a> {
         !self.running.is_empty()
     }
 
-    /// Starts posting test alerts to every node. `due` has the `number` labels of the alerts to post. One node is also
-    /// asked to create, renew or expire the drill's silence, as `silence_action` says. A node that is still busy with
-    /// earlier requests gets the alerts at a later call.
+    /// Starts the drill's next batch of requests to each node, without waiting for the answers. It posts the test
+    /// alerts whose numbers are in `due`. At most one node also gets `silence_action`, a request to create, renew or
+    /// expire the drill's silence.
+    ///
+    /// A node that is still busy gets the alerts at a later call. A node that has left DNS and no longer answers is
+    /// skipped.
     pub fn visit_all(&mut self, due: &[u32], silence_action: Option<SilenceAction>, record: &Record) {
         let now = self.run.now();
         let silence = record.silence.as_ref().filter(|silence| now < silence.until);

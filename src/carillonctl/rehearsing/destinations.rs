@@ -87,8 +87,9 @@ pub struct Destinations<'c> {
     /// The old and the new configuration. An index into a pair like this is called a side: 0 is old, 1 is new.
     pub configs: [&'c Config; 2],
     pub routers: [Router; 2],
-    /// One entry for each address that either configuration sends to, with the integrations that send there. An index
-    /// into this list is called a destination's id.
+    /// The addresses that either configuration sends to, each with its old and new integrations. An address may be
+    /// listed several times, and one that was replaced shares an entry with its replacement. An index into this list is
+    /// called a destination's id.
     pub all: Vec<Destination<'c>>,
     by_receiver: [HashMap<&'c str, Vec<usize>>; 2],
     /// The old name of each renamed receiver, by its new name.

@@ -26,9 +26,9 @@ pub fn changed<'k>(old: &'k Keys, new: &'k Keys) -> impl Iterator<Item = &'k Str
     old.keys().chain(new.keys()).filter(move |key| old.get(*key) != new.get(*key))
 }
 
-/// Returns the settings of all integrations in the configuration `loaded`, including secrets. File paths in the
-/// settings are made relative to the directories of `files`, the configuration files being compared. The old file is
-/// often a copy in another directory, and its paths would otherwise all look changed.
+/// Returns the settings of all integrations in the configuration `loaded`, including secrets. A file path in the
+/// settings is made relative if it is below the directory of one of `files`, the configuration files being compared.
+/// The old file is often a copy in another directory, and its paths would otherwise all look changed.
 pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     let mut values = Values::new();
     for receiver in &loaded.config.receivers {
@@ -44,8 +44,8 @@ pub fn of_file(loaded: &Loaded, files: &[PathBuf]) -> Values {
     values
 }
 
-/// Makes the path `value` relative to the deepest directory that contains both it and one of the configuration `files`.
-/// Any other value is returned unchanged.
+/// Makes the path `value` relative to the directory of one of the configuration `files`, the deepest one that it is
+/// below. A value that is below none of them is returned unchanged.
 fn relative<'v>(value: &'v str, files: &[PathBuf]) -> &'v str {
     let folders = files.iter().filter_map(|file| file.parent()?.to_str()).filter(|folder| !folder.is_empty());
     let rests = folders.filter_map(|folder| value.strip_prefix(folder)?.strip_prefix('/'));

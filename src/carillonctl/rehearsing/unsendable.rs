@@ -23,8 +23,8 @@ use crate::{
     config::{Loaded, Route},
 };
 
-/// `diff` renders the messages of at most this many similar alerts when it looks for failing templates. Alerts are
-/// similar if they go to the same address, through the same receivers and with the same `group_by` labels.
+/// `diff` and `replay` take samples from at most this many similar alerts when they look for failing templates. Alerts
+/// are similar if they go to the same address, through the same receivers and with the same `group_by` labels.
 const SAMPLES_MAX: usize = 3;
 /// Made-up values for the `group_by` labels of sample alerts. A template may put a label anywhere, so they are valid as
 /// a mail recipient, as a channel and in a URL.

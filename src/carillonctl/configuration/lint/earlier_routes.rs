@@ -26,8 +26,8 @@ enum IndexKey<'r> {
     /// A key for looking up earlier routes by a matcher's label name and value. A regex of plain alternatives, such as
     /// `x=~"a|b"`, has one such key for each alternative.
     Text(&'r str, &'r str),
-    /// The lookup key, by label name, for all matchers that accept only a fixed list of values, such as `x="a"` or
-    /// `x=~"a|b"`.
+    /// The key, by label name, for earlier routes whose matcher has no fixed list of values, such as `x=~"a.*"`. A
+    /// later route looks it up if its own matcher has such a list, as `x="a"` and `x=~"a|b"` do.
     Literals(&'r str),
 }
 

@@ -1,6 +1,6 @@
 //! Warns of a route whose flushes can miss its active hours day after day, so that nothing is sent. This can happen
-//! because a group is flushed every `group_interval`, counted from its first alert, and not when a time interval
-//! begins.
+//! because a group is flushed every `group_interval`, counted from its first alert, and not when a time interval begins
+//! or ends.
 
 use std::{
     collections::{BTreeSet, HashMap},

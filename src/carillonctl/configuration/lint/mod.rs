@@ -111,8 +111,8 @@ impl Lint<'_> {
         Some(in_force)
     }
 
-    /// Warns of a problematic `repeat_interval` or `group_interval` of `route`. Values that it inherits from `parent`
-    /// are skipped, so that the warning is not repeated for each child.
+    /// Warns of a problematic `repeat_interval` or `group_interval` of `route`. A check is skipped if all values that
+    /// it reads are the same as in `parent`, so that the warning is not repeated for each child.
     fn intervals(&mut self, route: &Route, parent: Option<&Route>, path: &str, cluster: Cluster) {
         let inherits_group = parent.is_some_and(|parent| parent.group_interval == route.group_interval);
         let inherits_repeat = parent.is_some_and(|parent| parent.repeat_interval == route.repeat_interval);

@@ -28,7 +28,8 @@ pub struct Comparison {
     /// Counts the past alert firings that the old configuration sends to somebody and the new one to nobody. There is
     /// one count for each combination of `--by` label values and reason, such as "silenced".
     lost: BTreeMap<(String, String), usize>,
-    /// How many past firings of alerts reach some integration with the old configuration, but not with the new one.
+    /// How many past firings of alerts lose at least one of their integrations with the new configuration. They may
+    /// still reach others.
     partly_lost: usize,
     /// How much later the new configuration notifies than the old one, with one entry for each delayed alert firing. If
     /// a firing is delayed at several integrations, the longest delay counts.

@@ -159,9 +159,11 @@ fn load_files(args: &ReplayArgs, context: &Context) -> Result<Vec<Loaded>, CtlEr
     Ok(files)
 }
 
-/// Returns the time range to simulate, which starts before `from` and ends after `until`. The margins depend on the
-/// route timers in `files`. Without them, alerts that were firing already would look new, and the last alerts would
-/// seem never to be notified.
+/// Widens the period to replay, `from` to `until`, by a margin of up to a day at each end.
+///
+/// The simulation starts earlier by the longest `repeat_interval` in the configurations `files`, so that alerts that
+/// were already firing do not look new. It ends later by the longest `group_wait` or `group_interval`, so that the last
+/// alerts still get their notifications.
 fn with_margins(files: &[Loaded], from: Time, until: Time) -> (Time, Time) {
     let longest = |of: fn(&Route) -> Duration| {
         let routes = files.iter().flat_map(|file| file.config.route.all_routes());

@@ -93,8 +93,8 @@ impl<'c> Comparison<'c> {
         }
     }
 
-    /// Records in `effects` each of `alerts` for which the new configuration makes paging worse. Either the integration
-    /// that paged first no longer gets the alert, or the first page comes more than `--max-delay` later.
+    /// Records in `effects` each of `alerts` for which the new configuration makes paging worse. For example, the
+    /// integration that paged first no longer gets the alert, or the first page comes more than `--max-delay` later.
     pub fn add_paging(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
         let routes_of = |alert: &Labels| self.routes(alert, |side, route| self.pages(side, route));
         let mut known = HashMap::new();
@@ -385,7 +385,7 @@ impl<'c> Comparison<'c> {
 
 /// Example alerts for each route, used to find alerts that may share a group. The outer key is the configuration (0 is
 /// old, 1 is new) and the route's id. The inner map keeps one alert for each way in which the other configuration
-/// routes these alerts, given as a list of route ids.
+/// routes these alerts to the same address (or to pagers), given as a list of route ids.
 type Members<'c, 'a> = HashMap<(usize, &'c str), BTreeMap<Vec<&'c str>, &'a Labels>>;
 
 fn members<'c, 'a>(alerts: &'a BTreeSet<Labels>, routes_of: impl Fn(&Labels) -> Vec<Routes<'c>>) -> Members<'c, 'a> {
@@ -427,8 +427,8 @@ fn neighbours<'c>(routes: &Routes<'c>, alert: &Labels, members: &Members<'c, '_>
     others
 }
 
-/// Returns the longest wait for the first notification of `alert` by any of its `routes`, if `other` is firing already.
-/// A route waits for `group_interval` if both alerts share a group, and else for `group_wait`.
+/// Returns how long `alert` may wait for its first notification on the quickest of its `routes`, if `other` is firing
+/// already. A route waits for up to `group_interval` if both alerts share a group, and else for `group_wait`.
 fn wait_beside(router: &Router, routes: &[&Route], alert: &Labels, other: &Labels) -> Duration {
     let routes_of_other = router.targets(other);
     let shares_group = |route: &Route| {

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{alert::matcher::Matcher, go::re2};
 
-/// Generates, for each label with regex matchers, values that match different subsets of these matchers. `sides` has
-/// the matchers of the old and the new configuration. Also returns a message for each label whose expressions are too
-/// large to compare.
+/// Generates, for each label with a regex other than a plain list like `a|b`, values that match different subsets of
+/// the label's matchers. `sides` has the matchers of the old and the new configuration. Also returns a message for each
+/// label whose expressions are too large to compare.
 ///
 /// `compared` has the `equal` labels of inhibition rules. They get two values for each subset, so that two alerts can
 /// match alike and still differ.

@@ -60,9 +60,8 @@ impl<'c> Hours<'c> {
         Some(Rc::clone(self.known.borrow_mut().entry(names).or_insert_with(all)))
     }
 
-    /// Summarises the times at which an alert could be notified before a change, but not after it. Returns `None` if
-    /// there are no such times. `before` and `after` say when each of its routes may notify, and `None` there means
-    /// always.
+    /// Summarises the times at which one of the routes `before` may notify, but none of the routes `after`. Returns
+    /// `None` if there are no such times. Both arguments say when each route may notify, and `None` there means always.
     pub fn gap(&self, before: Option<&[Open]>, after: Option<&[Open]>) -> Option<Gap> {
         // If a route in `after` may always notify, there is no gap.
         let after = after?;

@@ -48,9 +48,9 @@ impl Sides {
     }
 }
 
-/// Whether the old configuration at `path` is really invalid, in which case `diff` lets its fix pass. Returns `false`
-/// for signs of a faulty CI job, such as an empty file from a failed `git show` or a missing variable. Such a job would
-/// otherwise pass every commit.
+/// Whether the old configuration at `path` is really invalid, in which case `diff --fail-on` lets its fix pass. Returns
+/// `false` for signs of a faulty CI job, such as an empty file from a failed `git show` or a missing variable. Such a
+/// job would otherwise pass every commit.
 fn is_broken(path: &Path, extra_file: Option<&Path>, context: &Context) -> bool {
     let options = LoadOptions { extra_file: extra_file.map(Path::to_owned), ..context.load_options() };
 

@@ -165,8 +165,9 @@ pub fn play(test: &Test, loaded: &Loaded, context: &Context) -> Result<Played, M
     }
 }
 
-/// Renders the message of each notification that a test run has sent (`all`). If the test checks a notification's text
-/// with `contains`, the text is stored in that notification. Returns a line for each distinct rendering error.
+/// Renders the messages of the notifications that a test run has sent (`all`). If the test checks a receiver's texts
+/// with `contains`, they are stored in its notifications. Returns a line for each distinct rendering error, ignoring
+/// repeated notifications.
 async fn render(test: &Test, all: &mut [Got], loaded: &Loaded, context: &Context) -> Result<String, CtlError> {
     let about_text = || test.expected_notifications.iter().flatten().filter(|each| !each.contains.0.is_empty());
     let renderer = Renderer::of(loaded)?;
