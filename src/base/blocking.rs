@@ -26,7 +26,7 @@ thread_local! {
     /// number. A nested computation must not wait for a second permit.
     static HAS_PERMIT: Cell<bool> = const { Cell::new(false) };
     /// The estimated cost of the computations that `run_metered` has run on this thread, in steps of some nanoseconds.
-    /// It is reset whenever the thread hands its other tokio tasks to another thread.
+    /// It is reset whenever `run_metered` hands the thread's other tokio tasks to another thread.
     static STEPS: Cell<u64> = const { Cell::new(0) };
 }
 

@@ -31,8 +31,9 @@ pub const LATER_POST: TimeDelta = TimeDelta::milliseconds(750);
 pub const CLOCK_STEP: TimeDelta = TimeDelta::seconds(1);
 /// How far the wall clock, which times the flushes, may drift from the monotonic clock within one `group_interval`.
 pub const CLOCK_DRIFT: Duration = Duration::from_millis(100);
-/// If this node's clock is ahead of a peer's by more than this, the node allows for the difference before it lets
-/// alerts expire. A smaller difference cannot make a firing alert look expired.
+/// If this node's clock is ahead of a peer's by more than this, and no majority decides which clock is right, the node
+/// allows for the difference before it lets alerts expire. A smaller difference cannot make a firing alert look
+/// expired.
 pub const CLOCK_LEAD_MIN: TimeDelta = TimeDelta::seconds(10);
 /// If two clocks differ by this much, one of them is plainly wrong. A timestamp that is further than this in the future
 /// is not trusted.
@@ -44,9 +45,9 @@ pub const CLOCK_WRONG: TimeDelta = TimeDelta::minutes(3);
 /// posting its own "now" as `endsAt`. So an `endsAt` up to this far in the future can still resolve an alert that was
 /// due to fire much longer.
 pub const SENDER_LEAD_MAX: TimeDelta = TimeDelta::seconds(5);
-/// A posted `endsAt` that is less than this far in the past always resolves the alert. An older one may be a delayed
-/// message, and the alert may have fired again since. It is fully trusted only if the client is known not to act like
-/// Prometheus: it changes `startsAt` between posts, or sets `endsAt` further ahead.
+/// A posted `endsAt` that is less than this far in the past resolves all earlier posts of the alert. An older one may
+/// be a delayed message, and the alert may have fired again since. It is fully trusted only if the client is known not
+/// to act like Prometheus: it changes `startsAt` between posts, or sets `endsAt` further ahead.
 pub const BACKDATED_MAX: TimeDelta = TimeDelta::seconds(10);
 /// How long Prometheus repeats the post of a resolved alert, plus the time that the last repetition may take.
 pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
@@ -54,14 +55,15 @@ pub const END_REPEATED_FOR: TimeDelta = TimeDelta::minutes(17);
 /// resolution. A notification log entry remembers a limited number of its group's past alerts, and the limit is higher
 /// for recently ended ones.
 pub const RECENT_END: TimeDelta = TimeDelta::minutes(15);
-/// If an alert's `endsAt` is at most this far ahead, its client must post it often, and these repeated posts are not
-/// written to disk. The stored `endsAt` is then outdated, which is safe: after a restart or the loss of a peer, an
-/// expired alert is not reported as resolved for the longer time [`HOLD`].
+/// If an alert's `endsAt` is at most this far ahead, its client must post it often, and these repeated posts are
+/// normally not written to disk. The stored `endsAt` is then outdated, which is safe: after a restart or the loss of a
+/// peer, an expired alert is not reported as resolved for the longer time [`HOLD`].
 pub const SHORT_LIFETIME: TimeDelta = TimeDelta::minutes(10);
 /// An alert whose `endsAt` is more than this long after its last post still counts as firing after a restart, without a
 /// new post. A client that posts an alert ending "in an hour" may not post it again before then.
 pub const LONG_LIFETIME: TimeDelta = TimeDelta::minutes(59);
-/// The amount by which a repeated post must extend an alert's `endsAt` to be worth writing to disk.
+/// The amount by which a repeated post must extend an alert's `endsAt` to be worth writing to disk. It applies if
+/// `endsAt` is at most [`SHORT_LIFETIME`] ahead.
 pub const EXTENSION_MIN: TimeDelta = TimeDelta::seconds(5);
 /// Before an alert expires, a node asks its peers whether they have received a newer post of it. It asks at least this
 /// long before the alert's `endsAt`.
@@ -79,8 +81,8 @@ pub const GRACE_MAX: TimeDelta = TimeDelta::seconds(120);
 /// alert. Prometheus may be restarting, after which it waits up to ten minutes before it fires again. Or it may be
 /// posting only to a peer that this node cannot reach.
 pub const HOLD: Duration = Duration::from_secs(15 * 60);
-/// The maximum time between two heartbeats, which are clock readings that a task takes regularly. A much longer gap
-/// between two of them shows that the process did not run.
+/// The maximum time between two heartbeats, which are clock readings that a task takes regularly. A gap of more than
+/// [`PAUSE_MIN`] between two of them shows that the process did not run.
 pub const HEARTBEAT: Duration = Duration::from_millis(750);
 /// The gap between two heartbeats above which the process counts as having been paused.
 pub const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -103,8 +105,9 @@ pub const CATCH_UP_SETTLE_MAX: Duration = Duration::from_secs(2);
 /// How long flushes wait for the peers to report when they flush each group, so that this node can adopt those times.
 /// The report of a peer whose clock differs by more than this is ignored.
 pub const GROUPS_LIMIT: Duration = Duration::from_secs(1);
-/// How long after its start a node keeps searching for peers, because a cached DNS answer may not list them yet.
-/// Kubernetes caches an answer for 30 s. The remaining time allows for another lookup and a state exchange.
+/// The maximum time after its start for which a node keeps searching for peers, because a cached DNS answer may not
+/// list them yet. Kubernetes caches an answer for 30 s. The remaining time allows for another lookup and a state
+/// exchange.
 pub const SEARCH_MAX: Duration = Duration::from_secs(35);
 /// A notification may be delayed while a newly started node still searches for its peers. This is the interval at which
 /// the notification checks whether the search has ended.
@@ -125,8 +128,8 @@ pub const END_DUE_MAX: TimeDelta = TimeDelta::hours(120);
 /// alerts that `carillonctl drill` posts to test delivery, in place of [`END_DUE_MAX`]. That command never waits
 /// longer, and the silence that it leaves behind outlasts this time.
 pub const DRILL_END_DUE_MAX: TimeDelta = TimeDelta::hours(2);
-/// The longest time for which a resolved alert is kept and sent to peers. A node that was offline, or a backup, may
-/// still have the alert as firing, and the resolved copy overrides that.
+/// The longest time for which a resolved alert is kept and sent to peers in order to override outdated copies. A node
+/// that was offline, or a backup, may still have the alert as firing.
 pub const END_KEPT_MAX: TimeDelta = TimeDelta::days(30);
 
 // Which node sends
@@ -155,8 +158,8 @@ pub const CLAIM_RENEWAL: Duration = Duration::from_secs(1);
 /// The time after which a peer's claim expires unless it is renewed. A claim says that the peer is sending a
 /// notification, or asking for consent to send it.
 pub const CLAIM_AGE_MAX: Duration = Duration::from_secs(4);
-/// Only one node at a time has the right to send a given notification. It keeps that right for this long after its
-/// request to the receiver has timed out, so that it can tell its peers how the request ended.
+/// Only one node at a time has the right to send a given notification. It may keep that right for this long beyond the
+/// time limit that it announced for its request, so that it can tell its peers how the request ended.
 pub const CLAIM_OVERDUE: Duration = Duration::from_secs(10);
 /// How long after a peer was declared down this node still asks it for consent before sending a notification.
 pub const RECENTLY_LOST: Duration = Duration::from_secs(2);
@@ -169,7 +172,8 @@ pub const ORPHANED_REQUEST_AGE_MAX: Duration = Duration::from_secs(60);
 /// The age below which a change of a silence may not have reached all peers yet.
 pub const RECENT_SILENCE: Duration = Duration::from_secs(60);
 /// How long this node waits for its peers' consent to a notification, beyond the time at which an Alertmanager would
-/// send it. It then sends anyway. The time suffices to ask the peers, even if one is dead or wants to send too.
+/// send it. It then sends anyway, unless a peer reports a request in flight. The time suffices to ask the peers, even
+/// if one is dead or wants to send too.
 pub const SEND_DEADLINE_SLACK: Duration = Duration::from_secs(6);
 /// Replaces the longer [`SEND_DEADLINE_SLACK`] while the process is paused again and again, as when it is starved of
 /// CPU. It limits the extra wait for the peers' consent to a notification, and leaves time to ask them only once.
@@ -178,7 +182,8 @@ pub const SEND_DEADLINE_SLACK_STARVED: Duration = Duration::from_secs(1);
 // Requests and retries
 
 /// The maximum time that an attempt to notify waits because its integration already runs the maximum number of
-/// concurrent attempts. It then starts anyway, so that groups whose requests hang do not delay the others.
+/// concurrent attempts. It then starts anyway if the limit for all integrations together allows it, so that groups
+/// whose requests hang do not delay the others.
 pub const SLOT_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The initial timeout for setting up a connection: DNS lookup, TCP, proxy and TLS together. Nothing has been sent when
 /// it expires, so a retry is safe.
@@ -227,8 +232,9 @@ pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);
-/// The minimum time between retries to a failing integration, counted over all of its non-urgent notifications
-/// together. A receiver that is down for days thus gets few requests, however many notifications wait.
+/// The minimum time between retries to a failing integration, counted over all of its notifications that keep failing
+/// and whose group has no firing alert. A receiver that is down for days thus gets few requests, however many
+/// notifications wait.
 pub const PROBE_GAP: Duration = Duration::from_millis(500);
 /// The minimum time for which the notification of one flush is retried, however short `group_interval` is. Alertmanager
 /// has the same minimum.

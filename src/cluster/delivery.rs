@@ -90,7 +90,8 @@ impl Log {
         self.pending.keys().filter(|number| !acked.has(**number)).count()
     }
 
-    /// Drops the changed records that every peer has acknowledged. `members` yields each peer's acknowledgements.
+    /// Drops the changed records that every live peer has acknowledged. `members` yields each live peer's
+    /// acknowledgements.
     pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Acked> + Clone) {
         let done: Vec<u64> =
             self.pending.keys().copied().filter(|number| members.clone().all(|acked| acked.has(*number))).collect();

@@ -217,8 +217,9 @@ impl Tally {
         }
     }
 
-    /// Rebuilds the queue of times for rehashing records if it has too many outdated entries. Each change of a record's
-    /// time leaves its old entry in the queue.
+    /// Removes the outdated entries from `rechecks`, the queue that says when each record's hash must be computed
+    /// again. An entry is outdated if its record was removed or got a new time. Does nothing while there are few of
+    /// them.
     fn sweep(&mut self) {
         if self.rechecks.len() > 2 * self.items.len() + STALE_RECHECKS_MAX {
             let timed = self.items.iter().filter(|(_, item)| item.recheck_at != i64::MAX);

@@ -136,8 +136,8 @@ pub enum ReadReason {
     /// This is a precaution, since no Alertmanager has an earlier peer position than this node. Such reads of an
     /// Alertmanager's state rarely find anything new, so they are limited to a small bandwidth.
     Routine,
-    /// This node is about to notify in place of an Alertmanager that should have done so by now. It reads that
-    /// Alertmanager's state first, in case only the gossip of the log entry was lost.
+    /// This node is about to notify in place of an Alertmanager that should have done so by now. It reads the
+    /// Alertmanagers' state first, in case only the gossip of the log entry was lost.
     Takeover,
 }
 
@@ -181,7 +181,8 @@ pub struct ClusterConfig {
     pub save_generation: SaveGeneration,
     pub peers_resolve_timeout: Duration,
     pub gossip_interval: Duration,
-    /// The maximum time between two comparisons of this node's state with a peer's.
+    /// The cap on the average time between two comparisons of this node's state with a peer's. Each wait varies at
+    /// random by up to 20 %.
     pub push_pull_interval: Duration,
     pub tcp_timeout: Duration,
     pub probe_timeout: Duration,

@@ -139,7 +139,8 @@ impl Peer {
     }
 
     /// Records the counter `phase`, by which the peer says whether it has caught up with the cluster's state. Only the
-    /// highest value is kept, since messages can be reordered. Returns whether the peer's status has changed.
+    /// highest value is kept, since messages can be reordered. Returns whether the peer has just caught up, or has to
+    /// catch up again.
     pub fn on_phase(&mut self, phase: Phase) -> bool {
         let was_settled = self.is_settled();
         self.phase = self.phase.max(Some(phase));

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The minimum time between two warnings about traffic that is rejected for the same reason. A misconfigured node
+/// The minimum time between two warnings about rejected traffic that give the same explanation. A misconfigured node
 /// retries forever, and would otherwise flood the log.
 const AGAIN_AFTER: Duration = Duration::from_hours(1);
 

@@ -370,7 +370,7 @@ impl Swim {
     }
 
     /// Sends the ping that foca has queued, unless its target has just sent a datagram and so is known to be alive. In
-    /// that case foca gets a locally built ack instead.
+    /// that case foca gets a locally built ack instead. A ping with piggybacked updates is always sent.
     fn send_deferred_probe(&mut self) {
         while let Some((to, number, packet)) = self.runtime.deferred_probe.take() {
             match self.synthesize_ack(&to, number, &packet) {

@@ -97,8 +97,7 @@ pub(super) struct Engine {
     applied: u64,
     /// The changes that are durable in the journal, but not in the database yet.
     unapplied: BTreeMap<(Table, Box<[u8]>), Value>,
-    /// The sequence number of the newest write-ahead journal entry (frame) that the database will contain after its
-    /// next commit.
+    /// The sequence number of the last write-ahead journal entry (frame) whose changes were added to `unapplied`.
     last_frame: u64,
     closed: bool,
     reports: Arc<Reports>,

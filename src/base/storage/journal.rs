@@ -224,8 +224,9 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
     if is_changed { file.sync_data() } else { Ok(()) }
 }
 
-/// The result of writing a batch of changes to the journal. It says whether all of them were written, in which case
-/// syncing the journal makes them durable. It also has the sequence number of the last journal entry.
+/// The result of writing a batch of changes to the journal. It says whether all changes that were passed to the journal
+/// were written, in which case syncing the journal makes them durable. It also has the sequence number of the last
+/// journal entry.
 #[derive(Default)]
 pub(super) struct Journaled {
     /// The journal file, whose sync makes the batch durable. `None` if a change could not be written to the journal, so
@@ -320,9 +321,9 @@ impl Journal {
         true
     }
 
-    /// Ends the current batch of changes. Returns whether the whole batch was written to the journal, and the sequence
-    /// number of the last journal entry. Call it after taking all changes to silences and log entries from the write
-    /// queue.
+    /// Ends the current batch of changes. Returns whether all changes that were passed to the journal were written, and
+    /// the sequence number of the last journal entry. Call it after taking all changes to silences and log entries from
+    /// the write queue.
     pub fn take(&mut self) -> Journaled {
         let has_gap = std::mem::take(&mut self.has_gap);
         let file = if has_gap { None } else { self.file.clone() };

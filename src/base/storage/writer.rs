@@ -61,8 +61,8 @@ struct State {
     /// Whether the delay before the next write has passed. Queued alerts are delayed so that they share a transaction,
     /// and a failed write is delayed before its retry.
     due: bool,
-    /// Whether a caller waits for a silence, or for the whole queue, to reach the disk. The writer must then sync at
-    /// once, and not wait for more notification log entries.
+    /// Whether a caller waits for a silence to reach the disk, or has called [`super::Store::flush`]. The writer must
+    /// then sync at once, and not wait for more notification log entries.
     is_awaited: bool,
     /// Whether the writer is currently delaying the journal's sync, to collect more notification log entries.
     is_batching: bool,

@@ -13,7 +13,7 @@ use crate::cluster::{
     wire::{Compare, Compared, Message, Phase, Wall, clock_offset},
 };
 
-/// The shortest interval between two comparisons of this node's state with a peer's. The interval doubles up to
+/// The initial interval between two comparisons of this node's state with a peer's. The interval doubles up to
 /// `INTERVAL_MAX` while nothing changes.
 const INTERVAL_MIN: Duration = Duration::from_secs(5);
 const INTERVAL_MAX: Duration = Duration::from_secs(20);

@@ -12,17 +12,18 @@ use crate::cluster::{
 
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 /// How long to wait after a push-pull or a read of an Alertmanager's state before the next one, as a multiple of the
-/// time that it took.
+/// time that it took. Other limits cap this wait.
 pub(super) const PAUSE_FACTOR: u32 = 9;
-/// The maximum wait between two reads of an Alertmanager's state, per byte of that state. If a small state was slow to
-/// read, the network delayed it. Gossip is then being lost too, so the next read must not wait long.
+/// The cap on the wait that `PAUSE_FACTOR` imposes after a read of an Alertmanager's state, per byte of that state. If
+/// a small state was slow to read, the network delayed it. Gossip is then being lost too, so the next read must not
+/// wait long.
 const PAUSE_PER_BYTE_MAX: Duration = Duration::from_micros(5);
 const PAUSE_AFTER_FAILURE_MAX: Duration = Duration::from_secs(5);
 /// The rate limit for reading one Alertmanager's state as a mere precaution before notifying (`ReadReason::Routine`).
 /// This rate costs the Alertmanager about half a second of CPU time an hour.
 const ROUTINE_BYTES_PER_SECOND: f64 = 2048.0;
-/// The burst size of the rate limit on reading an Alertmanager's state. A burst may read as many bytes as
-/// `ROUTINE_BYTES_PER_SECOND` allows in this time.
+/// The burst size of the rate limit on `ReadReason::Routine` reads of an Alertmanager's state. A burst may read as many
+/// bytes as `ROUTINE_BYTES_PER_SECOND` allows in this time.
 const ROUTINE_BURST: Duration = Duration::from_secs(512);
 
 /// Lets a caller wait for reads of the Alertmanagers' state. Each read holds a clone of this sender, and the caller's
@@ -39,8 +40,9 @@ pub(super) struct Link {
     /// the callers that wait for that read.
     reading: Option<(Instant, Vec<ReadGuard>)>,
     read_at: Instant,
-    /// The state of the rate limiter for reading the Alertmanager's state. Each read moves this time forward in
-    /// proportion to its bytes. `ReadReason::Routine` reads are skipped while it is more than `ROUTINE_BURST` ahead.
+    /// The state of the rate limiter for reading the Alertmanager's state. A read moves this time forward in proportion
+    /// to its bytes. While it is more than `ROUTINE_BURST` ahead, `ReadReason::Routine` reads are skipped, and other
+    /// reads do not move it.
     budget_at: Instant,
     pub exchanged_at: Option<Instant>,
     pub tcp_works: Option<bool>,

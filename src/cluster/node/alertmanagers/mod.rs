@@ -38,8 +38,9 @@ use crate::cluster::{
 /// go in a TCP batch, which waits `FORWARD_WAIT` for further records.
 const FORWARDED_PACKETS_MAX: usize = 8;
 const FORWARD_WAIT: Duration = Duration::from_millis(100);
-/// An urgent record goes to an Alertmanager twice: at once as a packet, and again in a TCP batch. Under TLS the batch
-/// waits this long, because each batch costs a TLS handshake, and a packet is lost only if its connection breaks.
+/// An urgent record that fits in a packet goes to an Alertmanager twice: at once as a packet, and again in a TCP batch.
+/// Under TLS the batch waits this long, because each batch costs a TLS handshake, and a packet is lost only if its
+/// connection breaks.
 const TLS_BATCH_WAIT: Duration = Duration::from_secs(5);
 /// How long an address counts as leading to a live Alertmanager after one answered there. This applies to addresses
 /// that no member advertises, as behind a NAT.
