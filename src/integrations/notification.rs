@@ -458,7 +458,7 @@ pub struct NotifyError {
     pub retry_after: Option<Duration>,
     /// Whether this error increments the failed-notifications metric immediately, even though the attempt is retried.
     /// It is set where Alertmanager would give up, so that users' alerts on that metric fire as they do with
-    /// Alertmanager.
+    /// Alertmanager. It is also set if a chat robot demands a pause of more than a minute.
     pub counts_at_once: bool,
     /// Whether the message's content may have caused the refusal, so that resending it with plainer texts ([`Form`])
     /// could succeed.

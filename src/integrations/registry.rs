@@ -17,7 +17,8 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     where
         Self: Sized;
 
-    /// Completes this integration's settings: each value that it does not set is taken from the `global` section.
+    /// Completes this integration's settings: a value that it does not set is taken from the `global` section, if that
+    /// has a key for it.
     ///
     /// # Errors
     /// A required value is neither in the entry nor in `global`, or the resulting values conflict.

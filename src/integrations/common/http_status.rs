@@ -79,7 +79,7 @@ pub fn unexpected_status(response: &Response, reason: &str) -> String {
 }
 
 /// Returns the text to quote in an error, truncated: the service's own error message `reason`, or the response body if
-/// `reason` is empty. That happens when a gateway in front of the service responds in its own format.
+/// `reason` is empty. That happens, for example, when a gateway in front of the service responds in its own format.
 #[must_use]
 pub fn reason_or_body(response: &Response, reason: &str) -> String {
     let body = String::from_utf8_lossy(&response.body);

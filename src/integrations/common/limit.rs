@@ -243,7 +243,7 @@ pub fn without_markup(text: &str) -> String {
 }
 
 /// Limits the links in `html`, so that their `<a …>` start tags take at most `bytes` in total. A link that does not fit
-/// is replaced by its text.
+/// is replaced by its text. Telegram mentions are always kept, and do not count.
 #[must_use]
 pub fn with_links_within(html: &str, mut bytes: usize) -> String {
     let mut out = String::with_capacity(html.len());

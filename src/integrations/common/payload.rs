@@ -46,9 +46,9 @@ fn read(text: String) -> Payload {
     }
 }
 
-/// Renders the templates in `value`, like [`render`], when `value` is a whole request body. A rendered text that parses
-/// as a YAML map always becomes a JSON object, even with duplicate keys, because no receiver expects a bare string as
-/// the body.
+/// Renders the templates in `value`, like [`render`], when `value` is a whole request body. If `value` is a single
+/// template whose output parses as a YAML map, it becomes a JSON object, even with duplicate keys, because no receiver
+/// expects a bare string as the body.
 ///
 /// # Errors
 /// Returns the first error of `render_text`.

@@ -164,7 +164,8 @@ impl IncidentIo {
 }
 
 /// Returns how many alerts to serialise into the request body. If the body is sure to exceed incident.io's size limit,
-/// this is just enough alerts to exceed it, and otherwise all. That avoids building a huge body only to discard it.
+/// this is only as many alerts as are sure to exceed it, and otherwise all. That avoids building a huge body only to
+/// discard it.
 fn alerts_worth_writing(notification: &Notification) -> usize {
     let mut bytes = 0;
     for (index, alert) in notification.alerts.iter().enumerate() {

@@ -20,8 +20,8 @@ use crate::{
     },
 };
 
-/// The maximum size of a card's title and text together, after JSON escaping. A Teams workflow accepts any request with
-/// 202, but fails later if it is too large: at 28 kB by its documentation, and at 24 kB in practice.
+/// The maximum size of a card's title and text together, after JSON escaping. A Teams workflow answers 202 at once, but
+/// fails later if the request is too large: at 28 kB by its documentation, and at 24 kB in practice.
 const TEXTS_BYTES_MAX: usize = 20_000;
 const TITLE_RUNES_MAX: usize = 1000;
 const CARD_TYPE: &str = "application/vnd.microsoft.card.adaptive";

@@ -112,8 +112,8 @@ impl Pushover {
         Ok(Receipt::default())
     }
 
-    /// Builds a request that carries the parameters `query` in a form body instead of the URL. It is used when
-    /// non-ASCII text would make the URL too long.
+    /// Builds a request that carries the parameters `query` in a form body instead of the URL. It is used after the
+    /// server has refused the URL as too long, as can happen with non-ASCII text.
     fn form(&self, query: String) -> Request {
         let form = HeaderValue::from_static("application/x-www-form-urlencoded");
         let headers = HeaderMap::from_iter([(header::CONTENT_TYPE, form)]);

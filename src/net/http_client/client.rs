@@ -115,7 +115,7 @@ struct UnreadResponse {
 struct DroppedBody {
     host: String,
     /// Whether the final response came from a different server than the one to which the request body was sent. The
-    /// body then counts as lost.
+    /// body then counts as lost. Google Apps Script's output host does not count as a different server.
     is_elsewhere: bool,
 }
 

@@ -100,8 +100,8 @@ impl Dialer {
         race(&addresses).await.map_err(failed)
     }
 
-    /// Returns the IP addresses of `host`. If an earlier connection attempt left a DNS lookup unused, waits for that
-    /// one. Otherwise runs `resolving`, the future that does a new lookup.
+    /// Returns the IP addresses of `host`. If an earlier connection attempt left a recent DNS lookup unused, waits for
+    /// that one. Otherwise runs `resolving`, the future that does a new lookup.
     ///
     /// If the first name server is down, the system asks the second after 5 s. That is too late for the current
     /// connection attempt, but the next one can use the result.

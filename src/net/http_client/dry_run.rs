@@ -29,8 +29,8 @@ impl DryRun {
     /// as a URL and as a token.
     pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
 
-    /// Creates a dry run that reads no secret files and looks up no credentials. It is for checking a configuration on
-    /// a machine that lacks the server's secrets.
+    /// Creates a dry run that reads no secret files and looks up no credentials. It is for a machine that may lack the
+    /// real server's secrets.
     #[must_use]
     pub fn offline() -> Self {
         DryRun { is_offline: true, ..DryRun::default() }

@@ -123,8 +123,8 @@ pub(super) fn is_script_output(host: &str) -> bool {
     is_host_or_below(host, "googleusercontent.com")
 }
 
-/// Whether the HTML `page` has a password field. A redirect that ends on such a login page means that the notification
-/// was not delivered.
+/// Whether the HTML `page` has a password field. If a redirect drops the request's body and ends on such a login page,
+/// the notification counts as not delivered.
 pub(super) fn asks_for_login(page: &[u8]) -> bool {
     let page = page.to_ascii_lowercase();
     let fields: [&[u8]; 3] = [b"type=\"password\"", b"type='password'", b"type=password"];

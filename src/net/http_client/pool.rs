@@ -43,7 +43,7 @@ const HEADERS_MAX: usize = 1000;
 const HEAD_BYTES_MAX: usize = 1 << 20;
 
 /// Identifies the pooled connections that a request can use: those with the same scheme, host, port, proxy and TLS
-/// configuration.
+/// configuration. Plain HTTP requests through the same HTTP proxy share connections, whatever their host.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Key {
     https: bool,

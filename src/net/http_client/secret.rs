@@ -1,5 +1,5 @@
-//! Reads secrets and certificates from files. A file is read each time that it is needed, so a changed secret takes
-//! effect without a reload.
+//! Reads secrets and certificates from files. Nothing is cached, so if a caller reads a secret at each use, a change
+//! takes effect without a reload.
 
 use std::path::{Path, PathBuf};
 

@@ -21,7 +21,7 @@ use crate::{
 };
 
 const ATTEMPTS_MAX: u32 = 5;
-/// The wait before the first retry of a failed span export. It doubles for each further retry.
+/// The average wait before the first retry of a failed span export. It doubles for each further retry.
 const BACKOFF: Duration = Duration::from_secs(1);
 /// The longest wait between retries of a span export. It also caps the collector's `Retry-After`.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);

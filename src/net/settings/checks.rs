@@ -35,13 +35,14 @@ fn listed(keys: &[(&str, bool)]) -> String {
     }
 }
 
-/// Checks that a required setting is present: fails with the message `reason` if `given` is false.
+/// Checks a requirement, such as that a setting is present or valid: fails with the message `reason` if `given` is
+/// false.
 pub fn required(given: bool, reason: &str) -> Result<(), Stop> {
     required_as(FaultKind::Other, given, reason)
 }
 
-/// Fails with the message `reason` unless `given` is true, which says that a required setting is present. The error is
-/// tagged with the category `kind`, so that callers can tell it from other configuration errors.
+/// Fails with the message `reason` unless `given` is true, which says that a requirement on the settings is met. The
+/// error is tagged with the category `kind`, so that callers can tell it from other configuration errors.
 pub fn required_as(kind: FaultKind, given: bool, reason: &str) -> Result<(), Stop> {
     if given { Ok(()) } else { Err(Stop::new(kind, reason)) }
 }

@@ -1,4 +1,4 @@
-//! Logs failed TLS handshakes of incoming connections, with a rate limit on the warnings.
+//! Logs failed TLS handshakes, with a rate limit on the warnings.
 
 use std::{collections::BTreeMap, io, net::IpAddr, time::Duration};
 

@@ -184,7 +184,7 @@ pub(crate) fn request(resource: &Resource, scope: &Scope, spans: Vec<Span>) -> V
 }
 
 /// Decodes the collector's response `answer`, and returns how many spans it rejected and why. Returns `None` if it
-/// accepted all of them, or if the response cannot be decoded.
+/// accepted all of them without a warning, or if the response cannot be decoded.
 pub(crate) fn rejected(answer: &[u8]) -> Option<PartialSuccess> {
     let partial = ExportResponse::decode(answer).ok()?.partial_success?;
     (partial.rejected_spans != 0 || !partial.error_message.is_empty()).then_some(partial)

@@ -18,8 +18,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Acceptor {
     file: Arc<WebFile>,
-    /// Whether the server offers HTTP/2. Unlike the other settings, it is read from the web configuration file only at
-    /// startup.
+    /// Whether the server offers HTTP/2. This setting is read from the web configuration file only at startup.
     http2: bool,
     built: Mutex<Option<Built>>,
     pub refusals: RefusalLog,

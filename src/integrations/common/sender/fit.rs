@@ -83,9 +83,9 @@ impl Render<'_> {
         Ok(shortened.unwrap_or_else(|| max_length.cut(&all.text)))
     }
 
-    /// Renders the message `field` that lists the alerts, from its template `source`. If the template fails, or the
-    /// service has refused its output before, returns a built-in list instead. Alerts that this list omits are recorded
-    /// in the notification.
+    /// Renders a message `field` that may list the alerts, from its template `source`. A built-in fallback text may
+    /// take its place if the template fails, or if the service has refused the message. Alerts that this text omits are
+    /// recorded in the notification.
     ///
     /// # Errors
     /// Fails like [`Render::text`].

@@ -31,8 +31,9 @@ use crate::{
     template::{Data, Rendered},
 };
 
-/// The memory limit (`--alerts.max-memory`) divided by this number gives the maximum size of a rendered text. The
-/// divisor is large because a text takes up to ten times its size while it is rendered and encoded.
+/// The memory limit (`--alerts.max-memory`) divided by this number gives the maximum size of a rendered text, but no
+/// less than 1 MiB and no more than 25 MiB. The divisor is large because a text takes up to ten times its size while it
+/// is rendered and encoded.
 const BUDGET_PER_BYTE: usize = 32;
 /// The maximum size of any rendered text. Few mail servers accept more, and no other service does.
 const TEXT_BYTES_MAX: usize = 25 << 20;
@@ -49,8 +50,8 @@ pub struct Shortener<'a> {
     /// template fails.
     pub render: &'a dyn Fn(&Data, usize) -> Option<Rendered>,
     pub fits: &'a dyn Fn(&str) -> bool,
-    /// An upper bound on how many bytes of an overlong text can fit the service's limit. The search for the longest
-    /// version that fits starts at this size.
+    /// An estimate of the most bytes of an overlong text that can fit the service's limit. The search for the longest
+    /// version that fits tries no larger size.
     pub bytes_max: usize,
     pub syntax: Syntax,
     pub alerts_url: &'a str,
@@ -157,8 +158,8 @@ impl Shortener<'_> {
         document.or_else(|| self.naming_firing(names, |total| self.beginning_before(text, "", total)))
     }
 
-    /// Builds a shortened message by calling `write` with a closing remark such as "12 alerts in all". If shortening
-    /// has removed every firing alert from the message, calls it again with a remark that also names some of them.
+    /// Builds a shortened message by calling `write` with a closing remark such as "12 alerts in all". If there are
+    /// firing alerts but the message clearly shows none, calls it again with a remark that also names some of them.
     fn naming_firing(&self, names: &Names<'_>, write: impl Fn(&str) -> Option<String>) -> Option<String> {
         let shortened = write(&self.total())?;
         if !names.lacks_firing(&shortened) {

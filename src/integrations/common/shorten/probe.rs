@@ -45,9 +45,10 @@ impl<'a> Probe<'a> {
         parts.len()
     }
 
-    /// Returns the alerts whose label or annotation values appear in `part`, a line, word or JSON item of a rendered
-    /// message. Returns none if the template still writes `part` after those values are replaced by dummies. That rules
-    /// out chance matches, such as a count that equals a label value.
+    /// Returns the alerts that `part`, a line, word or JSON item of a rendered message, is most likely about: those
+    /// whose distinguishing label and annotation values share the most words with it. Returns none if the template
+    /// still writes `part` after those values are replaced by dummies. That rules out chance matches, such as a count
+    /// that equals a label value.
     fn alerts_named_by(&self, part: &str) -> Vec<&'a Alert> {
         let disguised = self.disguised.get_or_init(|| self.words_for(self.names.disguised()).unwrap_or_default());
         if disguised.contains(&words(part)) {

@@ -96,9 +96,10 @@ impl Mechanism {
         }
     }
 
-    /// Returns the AUTH command without its line break. The command includes the credentials (the SASL initial
-    /// response) if they fit. Otherwise they are returned separately, to be sent at the first challenge. Fails if they
-    /// would go unencrypted to a host other than localhost.
+    /// Returns the AUTH command without its line break. For PLAIN and XOAUTH2, the command includes the credentials
+    /// (the SASL initial response) if they fit. Otherwise they are returned separately, to be sent at the first
+    /// challenge. With these two mechanisms, it fails if the credentials would go unencrypted to a host other than
+    /// localhost.
     pub(super) fn command(&self, config: &EmailConfig, encrypted: bool) -> Result<(String, Option<String>), AuthError> {
         let command = format!("AUTH {}", self.name());
         match self.initial_response(config) {

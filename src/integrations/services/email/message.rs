@@ -116,7 +116,7 @@ impl Writer<'_> {
     }
 
     /// Renders `template` for the mail's `field`. Returns the fallback text `substitute` instead if the template fails,
-    /// or if a refused mail is being resent with plainer texts.
+    /// or if a refused mail is being resent in a plainer form that replaces this field.
     fn text_or_substitute(&self, substitute: SubstituteText, field: &str, template: &str) -> Rendered {
         // Mail rules and ticket systems read the subject, so only the plainest form replaces it.
         let is_kept = substitute == SubstituteText::Subject && self.inputs.notification.form == Form::Plain;

@@ -285,9 +285,9 @@ struct Email {
 
 /// The maximum number of times that a mail is composed again with fewer alerts, after the server found it too large.
 const SHORTENED_MAX: usize = 4;
-/// How long to wait before each resend of a mail that the server refused, in case the cause was a per-second rate
-/// limit. The waits are short, because the cause may be a content filter, and the plain-text fallback is tried only
-/// afterwards.
+/// How long to wait before each unchanged resend of a mail that the server refused, in case the cause was a per-second
+/// rate limit. The waits are short, because the cause may be a content filter, and the plain-text fallback is tried
+/// only afterwards.
 const WAITS_AFTER_REFUSAL: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
 
 impl Email {
@@ -355,8 +355,9 @@ impl Email {
         smtp::Mailer { config: &self.config, dialer: &self.dialer, tokens: self.tokens.as_ref() }
     }
 
-    /// Sends `message`. If the server reads the mail and then refuses it, resends it unchanged after short waits. The
-    /// cause may be a temporary fault rather than a content filter, and then no simplified fallback mail is needed.
+    /// Sends `message`. If a content filter may have refused the mail, resends it unchanged after short waits. A
+    /// temporary fault looks the same, and then no simplified fallback mail is needed. Nothing is resent once the
+    /// fallback mails have been tried, or if `message` is one of them.
     async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {

@@ -59,8 +59,8 @@ const TYPE_BYTES: usize = "String".len();
 const TRUNCATED_BYTES: usize = 19;
 const FIFO: &str = ".fifo";
 const TRIES_MAX: u32 = 3;
-/// The maximum random backoff before a throttled SNS request is repeated within one attempt. It doubles for the next
-/// repeat.
+/// The maximum random backoff before an SNS request is repeated within one attempt, after throttling or a temporary
+/// server error. It doubles for the next repeat.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// The error codes with which AWS says that it is throttling requests.
 const BUSY: [&str; 7] = [
@@ -307,8 +307,8 @@ impl Sns {
         Ok(attributes)
     }
 
-    /// Renders the SNS message, and shortens it to the size limit, which it shares with the message `attributes`. If it
-    /// was shortened, adds the attribute `truncated`.
+    /// Renders the SNS message, and shortens it to the size limit, which it shares with the message `attributes` unless
+    /// it is an SMS. If it was shortened, adds the attribute `truncated`.
     fn message(
         &self,
         render: &Render<'_>,
@@ -389,8 +389,8 @@ fn template_error(error: NotifyError) -> NotifyError {
     NotifyError { retry: true, reason: FailureReason::ClientError, progress: Progress::NotSent, ..error }
 }
 
-/// Returns the HTTP settings for requests to AWS. Like AWS's own client, it takes only the TLS and proxy settings from
-/// `config`. The CA file `bundle` is trusted in addition to a configured CA.
+/// Returns the HTTP settings that apply if `use_aws_http_client` or `AWS_CA_BUNDLE` is set. Like AWS's own client, it
+/// takes only the TLS and proxy settings from `config`. The CA file `bundle` is trusted in addition to a configured CA.
 fn aws_http(config: &HttpConfig, bundle: Option<PathBuf>) -> HttpConfig {
     let ca = match (&config.tls.ca, bundle) {
         (None, Some(bundle)) => Some(TextSource::File(bundle)),
