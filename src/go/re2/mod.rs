@@ -95,7 +95,7 @@ const CAPTURE_SLOTS_MAX: u64 = 4 << 20;
 /// The nesting limit that is passed to the `regex` crate. It exceeds the limit of Carillon's RE2 parser, because
 /// translating a pattern for the crate adds groups.
 const NEST_MAX: u32 = 1_000;
-/// The maximum memory of one compiled regular expression. RE2 allows about as much.
+/// The maximum memory of one regular expression that [`compile`] builds. RE2 allows about as much.
 const PROGRAM_BYTES_MAX: usize = 128 << 20;
 /// The maximum size of the DFA states that each thread caches while it matches.
 const CACHE_BYTES_MAX: usize = 256 << 10;

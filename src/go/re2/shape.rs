@@ -6,7 +6,7 @@ use super::ast::{Class, ClassItem, GroupKind, Look, Node};
 /// The maximum number of strings that a pattern such as `a|b|c` is expanded to, instead of being compiled. Handwritten
 /// lists are shorter.
 const TEXTS_MAX: usize = 256;
-/// The maximum total size of the strings that a pattern such as `a|b|c` is expanded to. Beyond it, compiling the
+/// The maximum total size of the strings that a pattern such as `(a|b)(c|d)` is expanded to. Beyond it, compiling the
 /// pattern is cheaper.
 const TEXTS_BYTES_MAX: usize = 64 << 10;
 

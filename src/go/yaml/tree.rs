@@ -152,7 +152,7 @@ impl Tree {
     }
 }
 
-/// Why the crate `granit_parser` rejected a YAML text: a comment that can be repaired, or any other syntax error.
+/// Why a YAML text was rejected: a comment that can be repaired, or any other syntax error.
 enum Refusal {
     /// The comment at byte `at` has no space before it. Inserting one repairs the text.
     GluedComment {

@@ -23,7 +23,8 @@ pub struct Back {
 
 impl Back {
     /// Determines the page to return to after a change. `field` is the value of the parameter `back`; only if it is
-    /// absent is the `Referer` used. Returns `None` for another site, or for a page that users are not sent back to.
+    /// absent is the `Referer` used. Returns `None` for a `Referer` of another site, or for a page that users are not
+    /// sent back to.
     pub fn of(field: Option<&str>, headers: &HeaderMap, external_origin: &str) -> Option<Self> {
         if let Some(field) = field {
             return Self::parse(field);

@@ -106,7 +106,7 @@ pub fn mistakes(query: &ListQuery) -> Vec<Html> {
 }
 
 /// Returns a warning if this node's gossip has not settled yet. The node sends no notifications until it has exchanged
-/// state with its peers.
+/// state with its peers, or the time for that is over.
 pub fn catching_up(cluster: &ClusterStatus, time: &LocalTime, started_at: Time) -> Option<Html> {
     if cluster.settled {
         return None;
@@ -303,7 +303,7 @@ fn unmatched(writer: &RowWriter<'_>, index: usize) -> Unmatched {
 }
 
 /// Suggests a fix for a probable typo in the filter's term at `index`. Returns a link to the corrected list, and the
-/// number of alerts in that list. `alerts` are the alerts that match the rest of the filter.
+/// number of `alerts` with the corrected value. `alerts` are the alerts that match the rest of the filter.
 fn typo_correction(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert]) -> Option<(Html, String)> {
     let items = &writer.query.filter.items;
     let (_, Item::Matcher(typed)) = &items[index] else { return None };

@@ -66,7 +66,7 @@ struct AlertsPage<'a> {
     has_only_heartbeats: bool,
     /// The filter as text, for the wall screen, which has no filter bar.
     wall_filter: String,
-    /// The names of the firing heartbeats (alerts that fire while all is well), which the wall screen lists separately.
+    /// The names of the active heartbeats (alerts that fire while all is well), which the wall screen lists separately.
     heartbeats: Html,
     wall_toggle: String,
 }
@@ -76,6 +76,7 @@ struct Bar {
     field: FilterField,
     receivers: Receivers,
     /// The list's current query parameters as hidden form fields, so that submitting the filter bar preserves them.
+    /// `receiver` and `group` are left out, because they have inputs of their own.
     kept: Vec<(&'static str, String)>,
     /// The links to the views, each as name, URL and whether it is the current view.
     views: Vec<(&'static str, String, bool)>,

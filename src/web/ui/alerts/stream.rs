@@ -44,7 +44,8 @@ const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
 /// Up to this number of alerts, a changed annotation makes the server tell open pages to update. With more alerts some
 /// annotation changes all the time, so pages get new annotations only when they poll.
 const TEXTS_WATCHED_MAX: usize = 2_000;
-/// The event streams get a keep-alive after this many consecutive checks have found no change in the alerts.
+/// The event streams get a keep-alive after this many consecutive checks have found no change. With many alerts, they
+/// get one after every such check.
 const IDLE_CHECKS_MAX: u32 = 5;
 
 /// The first event of a stream. It sets the reconnection delay in milliseconds, and makes the page fetch what it has

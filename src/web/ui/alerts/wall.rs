@@ -35,8 +35,8 @@ type Rank = u16;
 #[derive(Default)]
 pub struct Wall {
     pub tiles: Vec<Tile>,
-    /// The number of text lines on the wall screen that show active critical alerts. They are never hidden for lack of
-    /// space.
+    /// The number of text lines on the wall screen that show active critical alerts, not counting lines that only add
+    /// detail. They are never hidden for lack of space.
     pub urgent: usize,
     /// The number of all firing alerts, including those whose tile is not rendered.
     pub total: usize,
@@ -89,8 +89,9 @@ pub struct Line {
     pub turn: usize,
     /// Whether the line is visible before the script adjusts the wall, or without JavaScript.
     pub is_shown: bool,
-    /// Whether the tile's title already shows this line's alert name, so that the line only adds detail. Such lines are
-    /// the first to be hidden, so that many alerts of one name do not push other names off the screen.
+    /// Whether the line only adds detail: the tile's title already shows its alert name, and it is not the tile's first
+    /// line. Such lines are the first to be hidden, so that many alerts of one name do not push other names off the
+    /// screen.
     is_detail: bool,
     is_urgent: bool,
 }
@@ -168,8 +169,8 @@ fn by_need(parts: &[Vec<&Member<'_>>]) -> Vec<usize> {
 }
 
 /// Gives each text line of the wall screen's `tiles` a priority for screen space, and marks the lines that start
-/// visible. `tiles` must be ordered by [`by_need`]. Returns the number of lines with active critical alerts, which are
-/// exempt from the limit `lines_per_tile`.
+/// visible. `tiles` must be ordered by [`by_need`]. Returns the number of urgent lines, which show active critical
+/// alerts and do not only add detail. They are exempt from the limit `lines_per_tile`.
 fn give_turns(tiles: &mut [Tile], lines_per_tile: usize) -> usize {
     let mut lines: Vec<(usize, usize, &mut Line)> = Vec::new();
     for (tile_index, tile) in tiles.iter_mut().enumerate() {

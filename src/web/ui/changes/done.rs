@@ -98,7 +98,7 @@ fn confirmation_url_with(
 }
 
 /// Returns the silences that were just changed, as the URL of the confirmation page identifies them. If many were
-/// changed at once, the URL has only the first id, the last id and a count. The rest are found by author and time.
+/// created at once, the URL has only the first id, the last id and a count. The rest are found by author and time.
 fn named(request: &PageRequest, silences: &Silences) -> Vec<(Arc<Silence>, State)> {
     let ids = request.query.all("id").chain(former::ids(request)).take(SILENCES_MAX);
     let found: Vec<_> = ids.filter_map(|id| silences.get(id)).collect();

@@ -19,16 +19,17 @@ use crate::web::ui::{
     snapshot::ShownAlert,
 };
 
-/// If a label has more distinct values than this among a group's alerts, the silence editor proposes no matcher for it.
-/// `alertname` always gets a matcher.
+/// If a label has more distinct values than this among a group's alerts, the silence editor's wider choices add no
+/// matcher for it. `alertname` always gets a matcher.
 const VALUES_MAX: usize = 32;
 
 pub struct GroupScopes<'s> {
     /// The alerts to silence: those that the list of alerts showed in this group. If the user has the right to silence
     /// only some of them, only those are included.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The editor's matchers for the user's choice of how widely to silence the group. Blank until the user has chosen,
-    /// and `None` for the choice "Only these alerts".
+    /// The matchers with which the silence editor starts. `None` if exactly `alerts` are to be silenced, which is the
+    /// default; the caller then builds the matchers. A group with more than [`SELECTED_MAX`] alerts has no default, and
+    /// its matchers are blank until the user chooses one of `scopes`.
     pub lines: Option<Lines>,
     pub scopes: Vec<Scope>,
     pub lead: Html,

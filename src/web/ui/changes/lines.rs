@@ -43,8 +43,8 @@ impl Line {
         MatcherText { op: self.op, name: self.name.clone(), value: self.value.clone() }
     }
 
-    /// Whether the matcher's name or value has text that an HTML input cannot hold. Its inputs then use the escapes
-    /// `\n`, `\r` and `\0`, and are read back without trimming.
+    /// Whether the matcher's name or value has text that an HTML input cannot hold, or the name begins or ends with
+    /// white space. Its inputs then use the escapes `\n`, `\r` and `\0`, and are read back without trimming.
     pub fn is_escaped(&self) -> bool {
         self.name != self.name.trim() || [&self.name, &self.value].iter().any(|text| text.contains(['\n', '\r', '\0']))
     }
@@ -136,8 +136,9 @@ impl Lines {
         Lines(lines.collect()).widened()
     }
 
-    /// If the user has unticked the `alertname` matcher, also unticks the matchers that forbid extra labels, because
-    /// alerts of other names have other labels. The page's script does the same in the browser.
+    /// If the user has unticked the `alertname` matcher while "no further labels" is ticked, also unticks the matchers
+    /// that forbid extra labels, because alerts of other names have other labels. The page's script does the same in
+    /// the browser.
     fn widened(mut self) -> Self {
         let is_name = |line: &Line| line.name == "alertname";
         let has_dropped_name = self.0.iter().any(is_name) && !self.chosen().any(is_name);
@@ -158,8 +159,7 @@ impl Lines {
         Lines(vec![Line::new(true, MatchOp::Equal, "alertname", "")])
     }
 
-    /// Whether the editor still has only the empty `alertname` matcher of a new form, so that the user has entered
-    /// nothing.
+    /// Whether the editor's only ticked matcher is still the empty `alertname` matcher of a new form.
     pub fn is_blank(&self) -> bool {
         self.0.first().is_some_and(|first| first.on) && self.matchers() == Self::blank().matchers()
     }

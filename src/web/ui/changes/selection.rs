@@ -18,7 +18,8 @@ use crate::{
 
 /// The maximum number of selected alerts that are read from a URL or a form.
 pub const SELECTED_MAX: usize = 200;
-/// The labels that say on which pod or node an alert fires. Their matchers are dropped when the user widens a silence.
+/// The labels that say on which pod or node an alert fires. Their matchers are usually dropped when the user widens a
+/// silence.
 pub const LOCATION_LABELS: [&str; 6] = ["pod", "pod_ip", "uid", "container_id", "instance", "node"];
 /// The labels whose matchers are kept when the user widens a silence to all alerts with the same name.
 const NAME_LABELS: [&str; 3] = ["alertname", "cluster", "namespace"];

@@ -184,8 +184,8 @@ impl Form {
         form
     }
 
-    /// Whether the editor must first ask how widely to silence, for example only the listed alerts or their whole
-    /// group. The form is shown once the user has chosen.
+    /// Whether the editor must first ask how widely to silence, because a group has too many alerts to silence one by
+    /// one. The form is shown once the user has chosen.
     pub fn needs_scope(&self) -> bool {
         !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
     }

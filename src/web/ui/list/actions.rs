@@ -69,8 +69,8 @@ pub fn of_alert(writer: &RowWriter<'_>, member: Member<'_>) -> Option<Html> {
 /// Renders the buttons in a group's header line, or `None` if the user may silence none of its alerts.
 ///
 /// The buttons act on just the group's current alerts if there is only one, or if all have a row on the page
-/// (`has_rows`, and at most [`ROWS_MAX`] alerts). Otherwise they also act on alerts that join the group before the
-/// click.
+/// (`has_rows`, and at most [`ROWS_MAX`] alerts). Otherwise some buttons, such as *Silence*, also act on alerts that
+/// join the group before the click.
 pub fn of_group(writer: &RowWriter<'_>, group: &ListGroup<'_>, has_rows: bool) -> Option<Html> {
     let members = group.members.as_slice();
     let placement = if has_rows && members.len() <= ROWS_MAX { Placement::AboveRows } else { Placement::Head };

@@ -102,7 +102,8 @@ pub struct GroupView {
 #[template(path = "group_status.html")]
 struct GroupStatus {
     counts: Counts,
-    /// Whether the group has both firing and suppressed alerts. Its header then already counts the suppressed ones.
+    /// Whether the group has firing alerts beside suppressed ones or heartbeats. Its header then already counts the
+    /// suppressed ones.
     is_mixed: bool,
     status: Html,
 }

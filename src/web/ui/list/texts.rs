@@ -14,8 +14,8 @@ use crate::{
     },
 };
 
-/// A label is left out of a row if its value already occurs within this many bytes at the start of the row's text. A
-/// later occurrence is too hard to spot.
+/// A label that names the affected object, such as a pod, is left out of a row if its value already occurs within this
+/// many bytes at the start of the row's text. A later occurrence is too hard to spot.
 const IN_SIGHT: usize = 100;
 /// The maximum number of characters of a text that has highlighted values. The style sheet never truncates such a text,
 /// so it has to be short.

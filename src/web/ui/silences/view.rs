@@ -54,7 +54,7 @@ pub struct SilenceView {
     pub is_alone: bool,
 }
 
-/// For each silence, the number of current alerts that it matches, by severity.
+/// For each active silence, the number of current alerts that it matches, by severity.
 pub struct Effects(HashMap<SilenceId, SeverityCounts>);
 
 impl Effects {

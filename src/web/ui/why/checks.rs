@@ -189,8 +189,9 @@ impl Request {
         Some(Request { node: Arc::clone(node), target, at, status: alert.status, progress })
     }
 
-    /// Whether this finished request to a receiver is the same request as `seen`, and so tells how `seen` ended. `seen`
-    /// was logged while only planned or in flight, possibly by another node with a different clock.
+    /// Whether this finished request to a receiver tells how `seen` ended: it is the same request, or the one to which
+    /// the node of `seen` gave way. `seen` was logged while only planned or in flight, possibly by another node with a
+    /// different clock.
     fn explains(&self, seen: &Request) -> bool {
         let Progress::Ended(end) = self.progress else { return false };
         let begins_within = match (seen.progress, self.node == seen.node) {

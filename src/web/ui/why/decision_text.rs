@@ -73,8 +73,8 @@ pub fn events<'d>(
     runs(decisions, about, limit).into_iter().map(event).collect()
 }
 
-/// Merges the `decisions` of one delivery that have the same result, so that retries do not each take a line. Results
-/// are compared for the alert whose fingerprint is `about`. Returns up to `limit` merged entries.
+/// Merges the failed or deferred `decisions` of one delivery that have the same result, so that retries do not each
+/// take a line. Results are compared for the alert whose fingerprint is `about`. Returns up to `limit` merged entries.
 fn runs<'d>(decisions: impl Iterator<Item = &'d Decision>, about: Fingerprint, limit: usize) -> Vec<Run<'d>> {
     let delivery =
         |decision: &'d Decision| (&decision.node, &decision.group.key, &decision.receiver, &decision.integration);

@@ -240,7 +240,7 @@ impl Record<'_> {
 
     /// Checks whether the integration `to` still believed that the alert was firing from an earlier time when `firing`
     /// began. If so, returns when it was notified of that earlier firing. It believed so if the group's last
-    /// notification reported firing alerts, and no resolution has been logged since.
+    /// notification about the alert reported it as firing, and no resolution has been logged since.
     fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
         let is_earlier =
             |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;

@@ -43,8 +43,8 @@ use crate::{
 const ROWS: usize = 30;
 /// The maximum number of events shown in an expanded result. The alert's own page has all of them.
 const EVENTS_MAX: usize = 5;
-/// The maximum number of alerts that the search lists although no decision log mentions them, such as alerts that still
-/// wait for their first flush.
+/// The maximum number of alerts that the search lists although it did not find them in the decision logs, such as
+/// alerts that still wait for their first flush.
 const FIRING_MAX: usize = 10;
 const OUTCOMES: [(Outcome, &str); 3] =
     [(Outcome::Notified, "notified"), (Outcome::Muted, "suppressed"), (Outcome::Failed, "not delivered")];
@@ -60,7 +60,7 @@ struct SearchPage<'r> {
     /// The number of alerts with each outcome, and the URL that shows only those.
     totals: Vec<(String, String)>,
     rows: Vec<Row>,
-    /// The alerts in the store that match the search, but do not appear in the decision logs.
+    /// The alerts in the store that match the search, but that it did not find in the decision logs.
     firing: Vec<Subject>,
     /// The URL and text of the link to the next page.
     next: Option<(String, String)>,

@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 200;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
     /// Whether the forecast was requested for this alert. The group's other alerts are simulated only because they
-    /// affect when repeat notifications are sent.
+    /// affect when the group's notifications are sent.
     pub is_wanted: bool,
     pub is_resolved: bool,
     /// Whether the alert is resolved, and `--silences.send-resolved` lets that be notified during a silence.
@@ -148,8 +148,8 @@ impl Member {
         self.blocked_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
-    /// Whether this alert causes a notification at `at` without waiting for `repeat_interval`. It does if the last
-    /// notification did not include it. It also does if a long silence on it has ended since that notification; `least`
+    /// Whether this alert is due for a notification at `at` without waiting for `repeat_interval`. It is if the last
+    /// notification did not include it. It also is if a long silence on it has ended since that notification; `least`
     /// is the minimum length of such a silence.
     fn is_due_at(&self, at: Time, least: TimeDelta) -> bool {
         let Some(notified) = self.notified else { return true };
