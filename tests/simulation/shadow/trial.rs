@@ -12,7 +12,7 @@ use carillon::{
     },
     base::{clock::Clock, storage::MemoryDisk},
     config::server_flags::Options,
-    history::{account::report::ReportOptions, decision_log::Query, shadow::Comparison},
+    history::{decision_log::Query, merged::report::ReportOptions, shadow::Comparison},
     integrations::{Notification, Notifier, NotifyFuture},
 };
 use futures_util::future::BoxFuture;
