@@ -64,10 +64,9 @@ impl AlarmRaiser<'_> {
     }
 
     /// Returns how many more separate `NotificationUndelivered` alerts may be raised before [`SINGLE_ALARMS_MAX`] is
-    /// reached. Resolved ones count too. Otherwise a node whose deliveries fail later would assume that the burst of
-    /// failures is over, and raise an alert that waits all of `group_wait` again.
+    /// reached. Resolved ones do not count, so that a short outage does not keep the next alert from being raised early.
     fn alarms_left(&self) -> usize {
-        let is_recent = |alarm: &&Alarm| self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
+        let is_recent = |alarm: &&Alarm| alarm.is_open && self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
         SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }

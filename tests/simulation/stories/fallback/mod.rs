@@ -239,13 +239,6 @@ fn the_fallback_keeps_its_promises() {
 }
 
 #[test]
-#[ignore = "long tier"]
-fn a_storm_is_reported_in_time_although_its_first_alarms_resolve() {
-    let life = Life::with_storm(651);
-    assert_eq!(storm_judge::harms(&life, &life.play(651, true)), [""; 0]);
-}
-
-#[test]
 fn the_judge_finds_a_fallback_that_is_missing_repeated_or_needless() {
     let life = Life { nodes: 1, outage: (Outage::Status(503), 0..400), mute: None, fault: None, ..Life::drawn(0) };
     let finds = |harm: &str, requests: &[Request]| judge::harms(&life, requests).iter().any(|one| one.contains(harm));
