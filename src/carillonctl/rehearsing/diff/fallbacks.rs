@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, mem};
 
-use super::derived::Derived;
+use super::{derived::Derived, pagers::Pagers};
 use crate::{
     alert::{
         Labels,
@@ -65,7 +65,7 @@ impl<'c> Fallbacks<'c> {
     /// Records in `effects` each of `alerts` whose failed delivery nobody would hear of any more. Carillon reports a
     /// failing integration by the alert `NotificationUndelivered`, but only if a route matches that alert. This finds
     /// integrations that had such a route, and were replaced by one that has none.
-    pub fn add_replaced(&self, effects: &mut Effects, alerts: &BTreeSet<Labels>) {
+    pub fn add_replaced(&self, effects: &mut Effects, pagers: &Pagers<'_>, alerts: &BTreeSet<Labels>) {
         let is_watched = |side: usize, one: &Watched| !self.destinations.routes(side, &alarm_of(one)).is_empty();
         let [before, after] = &self.possible;
         let gone = receivers_of(before.difference(after).filter(|one| is_watched(0, one)));
@@ -74,11 +74,13 @@ impl<'c> Fallbacks<'c> {
         }
 
         let watched = receivers_of(after.iter().filter(|one| is_watched(1, one)));
-        let added_unwatched = receivers_of(after.difference(before).filter(|one| !is_watched(1, one)));
+        let mut unwatched_pagers = receivers_of(after.difference(before));
+        unwatched_pagers.retain(|receiver| pagers.has(1, receiver) && !watched.contains(receiver));
+
         for alert in alerts {
             let [old, new] = [0, 1].map(|side| self.destinations.routes(side, alert));
             let reaches = |receivers: &BTreeSet<&str>| new.iter().any(|route| receivers.contains(&*route.receiver));
-            if reaches(&watched) && !reaches(&added_unwatched) {
+            if reaches(&watched) && !reaches(&unwatched_pagers) {
                 continue;
             }
 
@@ -142,7 +144,12 @@ receivers:
             let (text, passes) = gate(&old, &new);
             assert!(!passes && text.contains("! loses the fallback of on-call"), "{new}\n{text}");
         }
-        for new in [renamed(&old).replace("=on-call", "=pager"), opsgenie.replace("=pagerduty", "=opsgenie")] {
+        let watched = opsgenie.replace("=pagerduty", "=opsgenie");
+        let with_new_chat = watched.replace(
+            "{matchers: [sev",
+            "{receiver: chat, continue: true}, {matchers: [severity!=info]}, {matchers: [sev",
+        ) + "- {name: chat, slack_configs: [{api_url: 'http://x/chat'}]}";
+        for new in [renamed(&old).replace("=on-call", "=pager"), watched, with_new_chat] {
             let (text, passes) = gate(&old, &new);
             assert!(passes, "{new}\n{text}");
         }

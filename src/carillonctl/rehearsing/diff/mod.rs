@@ -147,7 +147,7 @@ pub async fn run(args: &DiffArgs, context: &Context, out: &mut dyn Write) -> Res
     }
 
     let alerts = findings.alerts();
-    fallbacks.add_replaced(&mut findings.effects, &alerts);
+    fallbacks.add_replaced(&mut findings.effects, &pagers, &alerts);
     comparison.add_routing(&mut findings.effects, &alerts);
     comparison.add_paging(&mut findings.effects, &alerts);
     unsendable::add_to(&mut findings.effects, files, &destinations, &alerts, context).await?;
