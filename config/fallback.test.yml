@@ -23,7 +23,11 @@ tests:
       - labels: {alertname: CarillonPeerLags, severity: warning}
         expected_receivers: [carillon-operators]
 
-  - name: the heartbeat calls nobody
+  - name: the heartbeat is repeated, and calls nobody
+    duration: 2m
     alerts:
       - labels: {alertname: Watchdog, severity: none}
-        expected_receivers: [heartbeat]
+    expected_notifications:
+      - {at: 0s, receiver: heartbeat, firing: 1}
+      - {at: 1m, receiver: heartbeat, firing: 1}
+      - {at: 2m, receiver: heartbeat, firing: 1}
