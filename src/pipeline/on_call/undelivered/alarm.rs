@@ -48,7 +48,7 @@ pub struct Alarm {
     /// The lowest severity among the undelivered alerts that the description lists, or `None` if none of them is in the
     /// store.
     lowest: Option<Level>,
-    ends_at: Time,
+    pub ends_at: Time,
     only_on_disk: bool,
 }
 

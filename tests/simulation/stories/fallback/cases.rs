@@ -32,6 +32,7 @@ on_one_node_and_three!(
     a_silence_ends_the_alarm_of_an_alert_that_is_long_over,
     a_storm_costs_few_messages_and_hides_no_later_alert,
     a_new_firing_is_reported_after_its_resolution_has_failed,
+    a_short_alert_after_a_short_storm_is_reported_through_a_restart,
 );
 
 fn failing(nodes: usize, config: &str) -> Site {
@@ -254,6 +255,28 @@ fn a_storm_costs_few_messages_and_hides_no_later_alert(nodes: usize) {
     site.recover("on-call");
     site.until(280);
     assert_eq!(alarms(&mut site).len(), 0);
+}
+
+fn a_short_alert_after_a_short_storm_is_reported_through_a_restart(nodes: usize) {
+    let mut site = failing(nodes, CONFIG);
+    for alert in ["A/a", "B/a", "C/a", "D/a"] {
+        site.fire(alert);
+    }
+    site.until(36);
+    assert_eq!(alarms(&mut site).len(), 4);
+    site.recover("on-call");
+    site.until(50);
+    assert_eq!(alarms(&mut site).len(), 0);
+
+    site.fail("on-call", Failure::Status500);
+    site.fire("Disk/a");
+    site.until(90);
+    site.resolve("Disk/a");
+    site.until(100);
+    site.restart_all();
+
+    site.until(3 * MINUTE);
+    site.assert_sent_to("sms", 10, &[(140, ALARM), (160, ALARM_ENDS)]);
 }
 
 #[test]

@@ -21,8 +21,6 @@ use crate::chance::Rng;
 const END: u64 = 900;
 /// An alarm lists so many alerts.
 const LISTED: usize = 10;
-/// The seeds of `.ci/simulations` in which a storm is known to be reported late (docs/developing/testing.md).
-const KNOWN_LATE: [u64; 1] = [651];
 
 /// What a seed decides. Times are seconds.
 #[derive(Debug)]
@@ -229,9 +227,6 @@ fn the_fallback_keeps_its_promises() {
         let requests = life.play(seed, true);
         let harms_of = if life.is_storm() { storm_judge::harms } else { judge::harms };
         let mut harms = harms_of(&life, &requests);
-        if KNOWN_LATE.contains(&seed) {
-            harms.retain(|harm| !harm.starts_with("LATE"));
-        }
 
         let [with_route, without] = [requests.clone(), life.play(seed, false)].map(|all| life.comparable(all));
         harms.extend(judge::changed_messages(&with_route, &without));
@@ -242,6 +237,12 @@ fn the_fallback_keeps_its_promises() {
         }
         harms
     });
+}
+
+#[test]
+fn a_storm_is_reported_in_time_although_its_first_alarms_resolve() {
+    let life = Life::with_storm(651);
+    assert_eq!(storm_judge::harms(&life, &life.play(651, true)), [""; 0]);
 }
 
 #[test]
