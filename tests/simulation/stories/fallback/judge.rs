@@ -148,17 +148,17 @@ impl<'a> Course<'a> {
 
     fn needless(&self) -> Option<String> {
         let (reported_at, _) = *self.reports.first()?;
-        let was_due = self.failures.first().is_some_and(|(at, _)| at + self.life.group_wait as f64 <= self.settled_at);
-        let leeway = if was_due { FAILOVER } else { SWEEP };
+
+        // Alerts of one name may share an alarm, and all may share a group. The first failure then sets the flush.
+        let namesakes = self.life.alerts.iter().filter(|one| self.life.shares_group || one.name == self.alert.name);
+        let failures = namesakes.flat_map(|one| Course::of(self.life, one, self.requests).failures);
+        let due_at = failures.map(|(at, _)| at).fold(NEVER, f64::min) + self.life.group_wait as f64;
+
+        let leeway = if due_at <= self.settled_at { FAILOVER } else { SWEEP };
         if self.failures.is_empty() || self.settled_at + leeway < reported_at {
             return Some(format!("NEEDLESS at {reported_at:.0}, and settled at {:.0}", self.settled_at));
         }
-
-        // Alerts of one name may share an alarm, and all may share a group.
-        let namesakes = self.life.alerts.iter().filter(|one| self.life.shares_group || one.name == self.alert.name);
-        let failures = namesakes.flat_map(|one| Course::of(self.life, one, self.requests).failures);
-        let first_failure = failures.map(|(at, _)| at).fold(NEVER, f64::min);
-        if reported_at + 1.0 < first_failure + self.life.group_wait as f64 {
+        if reported_at + 1.0 < due_at {
             return Some(format!("EARLY at {reported_at:.0}"));
         }
 
