@@ -21,6 +21,8 @@ use crate::chance::Rng;
 const END: u64 = 900;
 /// An alarm lists so many alerts.
 const LISTED: usize = 10;
+/// The longest wait between two retries, in seconds.
+const BACK_OFF_MAX: u64 = 60;
 
 /// What a seed decides. Times are seconds.
 #[derive(Debug)]
@@ -120,15 +122,27 @@ impl Life {
         self.alerts.len() > LISTED
     }
 
-    /// Drops a storm's requests to the pager about alerts that end during the outage. Whether a last retry still delivers
-    /// such an alert depends on its jitter, which differs between two plays, and a storm has many such alerts.
-    fn comparable(&self, mut requests: Vec<Request>) -> Vec<Request> {
-        if self.is_storm() {
-            let ended = Vec::from_iter(self.alerts.iter().filter(|alert| alert.during.end < self.outage.1.end));
-            let is_of_ended = |request: &Request| ended.iter().any(|alert| request.group.contains(&alert.instance));
-            requests.retain(|request| request.kind != services::PAGER || !is_of_ended(request));
+    /// Drops from two plays the pager's requests about those alerts whose delivery depends on the jitter of a last retry,
+    /// which differs between the plays.
+    ///
+    /// Such an alert ends during the outage, and a play gives it up within one back-off of the pager's return. A storm has
+    /// so many ended alerts that all of them are dropped.
+    fn comparable(&self, mut plays: [Vec<Request>; 2]) -> [Vec<Request>; 2] {
+        let outage_end = self.outage.1.end;
+        let is_page = |request: &Request, alert: &Firing| {
+            request.kind == services::PAGER && request.group.contains(&alert.instance)
+        };
+        let is_just_missed = |alert: &Firing, requests: &[Request]| {
+            let last_failure = requests.iter().rfind(|request| is_page(request, alert)).and_then(|last| last.failed_at);
+            last_failure.is_some_and(|at| at + BACK_OFF_MAX as f64 >= outage_end as f64)
+        };
+
+        for alert in self.alerts.iter().filter(|alert| alert.during.end < outage_end) {
+            if self.is_storm() || plays.iter().any(|requests| is_just_missed(alert, requests)) {
+                plays.iter_mut().for_each(|requests| requests.retain(|request| !is_page(request, alert)));
+            }
         }
-        requests
+        plays
     }
 
     /// All alerts are critical, so the two last rules could apply only to an alarm.
@@ -228,7 +242,7 @@ fn the_fallback_keeps_its_promises() {
         let harms_of = if life.is_storm() { storm_judge::harms } else { judge::harms };
         let mut harms = harms_of(&life, &requests);
 
-        let [with_route, without] = [requests.clone(), life.play(seed, false)].map(|all| life.comparable(all));
+        let [with_route, without] = life.comparable([requests.clone(), life.play(seed, false)]);
         harms.extend(judge::changed_messages(&with_route, &without));
 
         if !harms.is_empty() {
