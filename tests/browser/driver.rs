@@ -561,6 +561,9 @@ fn exchange(address: &str, method: &str, path: &str, body: &str, limit: Duration
     Ok((status, answer))
 }
 
+/// The version is pinned, because a new rule would fail a commit that has passed.
+const AXE_PACKAGE: &str = "axe-core@4.14.1";
+
 /// The accessibility checker: axe-core's script, from the file that `CARILLON_AXE` names, or by npm into a folder that
 /// is thrown away. `None`, and a message, where neither works.
 pub fn checker() -> Option<&'static str> {
@@ -576,7 +579,7 @@ fn load_checker() -> Option<String> {
     let installed = Command::new("npm")
         .args(["install", "--silent", "--no-save", "--prefix"])
         .arg(dir.path())
-        .arg("axe-core@4")
+        .arg(AXE_PACKAGE)
         .status();
     let file = dir.path().join("node_modules/axe-core/axe.min.js");
     let text =
