@@ -5,6 +5,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+concurrency:
+  group: clusters-${{ github.ref }}
 jobs:
   clusters:
     # The suites run in real time, so each gets a machine to itself.
@@ -19,7 +21,8 @@ jobs:
       options: --init --privileged
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/tools
+      - uses: ./.github/actions/cache
       - run: .ci/setup
       - run: .ci/clusters ${{ matrix.suite }}

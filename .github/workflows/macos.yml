@@ -5,6 +5,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+concurrency:
+  group: macos-${{ github.ref }}
 jobs:
   demo:
     runs-on: macos-latest
@@ -12,7 +14,8 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: '1.95'
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: brew install openssl@3
+      - uses: ./.github/actions/cache
       - run: .ci/macos

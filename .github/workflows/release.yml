@@ -2,8 +2,14 @@ name: Release
 on:
   push:
     tags: ['v*']
+  # A dry run: it builds and tests everything, and publishes nothing.
+  workflow_dispatch:
 permissions:
   contents: read
+concurrency:
+  group: release-${{ github.ref }}
+env:
+  PACKAGES: target/packages/${{ github.event_name == 'push' && github.ref_name || 'dry-run' }}
 jobs:
   checks:
     uses: ./.github/workflows/checks.yml
@@ -13,29 +19,79 @@ jobs:
     uses: ./.github/workflows/simulations.yml
   upgrade:
     uses: ./.github/workflows/upgrade.yml
-  release:
-    needs: [checks, simulations, upgrade]
+
+  build:
     runs-on: ubuntu-latest
     # The packages need the C library of the oldest Debian that they are for, and buildah needs to mount.
     container:
       image: rust:1.95-bookworm
       options: --privileged
     timeout-minutes: 240
-    permissions:
-      contents: write
-      packages: write
     env:
       DEBFULLNAME: ${{ github.repository_owner }}
       DEBEMAIL: ${{ vars.MAINTAINER_EMAIL || format('{0}@users.noreply.github.com', github.repository_owner) }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/setup-release
-      - run: deploy/packages/release
+      - uses: ./.github/actions/cache
+        with:
+          # What is published is compiled from nothing.
+          build: 'false'
+      - run: deploy/packages/release ${{ github.event_name != 'push' && '--dry-run' || '' }}
         env:
           REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: packages
+          path: ${{ env.PACKAGES }}
+          if-no-files-found: error
+          retention-days: 7
+
+  shipped:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        machine: [ubuntu-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.machine }}
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: packages
+          path: ${{ env.PACKAGES }}
+      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends python3-pip
+      - run: python3 -m pip install --target target/tools/python --only-binary ':all:' --requirement tests/requirements.txt
+      - run: PYTHONPATH=$PWD/target/tools/python tests/packages/shipped "$PACKAGES"
+
+  publish:
+    if: github.event_name == 'push'
+    needs: [checks, simulations, upgrade, shipped]
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/setup-release
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: packages
+          path: ${{ env.PACKAGES }}
       - run: .ci/publish
         env:
           GH_TOKEN: ${{ github.token }}

@@ -5,6 +5,8 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+concurrency:
+  group: reports-${{ github.ref }}
 jobs:
   reports:
     runs-on: ubuntu-latest
@@ -14,8 +16,9 @@ jobs:
       options: --init --privileged --shm-size=1g
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/tools
+      - uses: ./.github/actions/cache
       - run: .ci/setup
       # With cgroup v2, the suite can limit memory only from a group that it has to itself.
       - run: |

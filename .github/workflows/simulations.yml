@@ -6,11 +6,14 @@ on:
   workflow_call:
 permissions:
   contents: read
+concurrency:
+  group: simulations-${{ github.workflow }}-${{ github.ref }}
 jobs:
   simulations:
     runs-on: ubuntu-latest
     container: rust:1.95-bookworm
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: ./.github/actions/cache
       - run: .ci/simulations
