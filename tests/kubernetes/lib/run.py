@@ -32,6 +32,8 @@ from .namespace import HUB, Namespace, Object
 from .prometheus import Prometheus
 
 SHORTEST, LONGEST = 50, 80  # How long an alert lasts.
+# Prometheus posts an alert again after a minute. With its lookback, an alert that lasts this long gets that second post.
+POSTED_AGAIN = 65
 HOLD = 15 * 60  # How long Carillon may hold an expiry: docs/known-limits.md, "Delayed resolutions".
 
 
@@ -149,13 +151,19 @@ class Run:
                 pass
 
     def finish(self) -> None:
-        """Ends the stream of alerts, and waits until everything is due."""
+        """Ends the stream of alerts, and waits until everything is due.
+
+        The last alerts go on until Prometheus has posted them again. Their first post may have found no pod, and the
+        moment at which a scenario ends would otherwise decide how many of them are lost.
+        """
         self._ending.set()
         self.namespace.note("no more new alerts")
+
+        now = time.time()
         for key, (start, end) in list(self.truth.items()):
-            if key.startswith("episode"):
-                self.truth[key] = start, min(end, max(start + SHORTEST, time.time()))
-        self.wait(SHORTEST + LOOKBACK + GROUP_INTERVAL + LATE)
+            if key.startswith("episode") and end > now:
+                self.truth[key] = start, max(start + POSTED_AGAIN, now)
+        self.wait(POSTED_AGAIN + LOOKBACK + GROUP_INTERVAL + LATE)
 
     def await_held(self) -> None:
         """Waits for expiries that Carillon may still send. An Alertmanager that has not sent them has forgotten them."""
