@@ -64,7 +64,12 @@ pub const NINTH: Recording = Recording {
     plain: include_str!("../../../tests/stored/traffic-733f1b0f/plain.txt"),
     sealed: include_str!("../../../tests/stored/traffic-733f1b0f/sealed.txt"),
 };
-pub const ALL: [Recording; 9] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH];
+/// The traffic of commit 0c946763.
+pub const TENTH: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-0c946763/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-0c946763/sealed.txt"),
+};
+pub const ALL: [Recording; 10] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH];
 
 /// One recorded datagram, preface or frame.
 pub struct Sent {

@@ -98,6 +98,11 @@ async fn a_node_of_733f1b0f_joins_shares_its_state_and_is_not_repeated() {
     replay(&recorded::NINTH, include_str!("../../../../tests/stored/traffic-733f1b0f/config.json")).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_of_0c946763_joins_shares_its_state_and_is_not_repeated() {
+    replay(&recorded::TENTH, include_str!("../../../../tests/stored/traffic-0c946763/config.json")).await;
+}
+
 async fn replay(recording: &recorded::Recording, config: &'static str) {
     // The recorded node addresses its peer by name.
     let world = World::named(["b", "c", "d"], config, [recording.time() - START; 3]).await;
