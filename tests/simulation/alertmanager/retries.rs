@@ -32,6 +32,8 @@ impl Alertmanager {
         let mut has_sent_firing = false;
         let mut back_off = BACK_OFF_FIRST;
         let mut was_suspended = false;
+        let mut is_early = false;
+        let mut has_refused_early = false;
         let mut suspended = BTreeSet::new();
 
         loop {
@@ -41,6 +43,10 @@ impl Alertmanager {
                         self.log(flush, index, batch);
                         has_undelivered_repeat = false;
                         has_sent_firing = batch.iter().any(|(_, fires)| *fires);
+                        due = None;
+                    }
+                    Err(refusal) if !refusal.retry && is_early => {
+                        has_refused_early = true;
                         due = None;
                     }
                     Err(refusal) if !refusal.retry => return false,
@@ -65,10 +71,11 @@ impl Alertmanager {
                 due.take_if(|due| has_sent_firing && !self.has_change_before(flush, index, &due.batch));
 
                 let is_suspended = self.is_suspended(flush, index, &found, has_undelivered_repeat);
-                if is_suspended || was_suspended {
+                is_early = (is_suspended || was_suspended)
+                    && due.as_ref().is_some_and(|due| self.has_only_later_changes(flush, index, &found, &due.batch));
+                if is_early {
                     due.take_if(|due| {
-                        self.has_only_later_changes(flush, index, &found, &due.batch)
-                            && !self.has_new_alert_beside_inhibited(flush, index, &due.batch)
+                        has_refused_early || !self.has_new_alert_beside_inhibited(flush, index, &due.batch)
                     });
                 }
                 was_suspended = is_suspended;
@@ -184,7 +191,9 @@ impl Alertmanager {
     fn has_change_before(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
         batch.iter().any(|(alert, fires)| {
             if *fires {
-                alert.came_at <= flush.at && !self.is_in_last_message(flush, index, alert)
+                let key = (flush.tick, alert.hash);
+                let is_undelivered = self.state.lock().notified[&flush.destination(index)].undelivered.contains(&key);
+                (alert.came_at <= flush.at || is_undelivered) && !self.is_in_last_message(flush, index, alert)
             } else {
                 alert.ends_at <= flush.at && flush.sends_resolved(index)
             }
