@@ -78,6 +78,8 @@ pub(crate) struct Request {
     pub posted_elsewhere: bool,
     /// Whether alerts were left out of the message because they were muted after the flush that wanted to send them.
     pub has_suspended: bool,
+    /// Whether the message has nothing that the last flush wanted to send, only alerts that began since.
+    pub is_early: bool,
     pub requested_at: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
@@ -205,6 +207,7 @@ impl Request {
             log_only: content.log_only,
             posted_elsewhere: content.posted_elsewhere,
             has_suspended: content.has_suspended,
+            is_early: content.is_early,
             requested_at,
             began,
             episode,

@@ -97,6 +97,7 @@ impl PendingTracker {
         pending.outlives_group = !has_live && !awaits_end;
         pending.refused_logins = 0;
         pending.is_suspended = false;
+        pending.has_refused_early = false;
         pending.has_tried_forms = false;
 
         let given_up = pending.undelivered.take_given_up(entry.as_deref(), self.clock.monotonic());
@@ -198,9 +199,14 @@ impl PendingTracker {
             pending.followed_up = state.flushes;
         }
 
+        // The rejection of an early message says nothing about the muted alerts, so their retries go on.
+        let is_refused_early = matches!(outcome, Outcome::Failed(failure) if !failure.is_retried())
+            && attempt.request.as_ref().is_some_and(|request| request.is_early);
+        pending.has_refused_early |= is_refused_early;
+
         let has_flushed_since = !state.removed && attempt.flush.is_some_and(|flush| flush != state.flushes);
         let has_firings_left = has_flushed_since && pending.undelivered.first_deadline(entry.as_deref()).is_some();
-        let has_muted_left = matches!(outcome, Outcome::Notified { .. })
+        let has_muted_left = (matches!(outcome, Outcome::Notified { .. }) || is_refused_early)
             && attempt.request.as_ref().is_some_and(|request| request.has_suspended);
         let goes_on = has_ends_left || has_firings_left || has_muted_left;
 

@@ -69,6 +69,8 @@ pub(crate) struct Pending {
     /// Whether an alert was muted after the last flush had decided to notify it. The last delivery attempt is what
     /// found this out.
     pub is_suspended: bool,
+    /// Whether the receiver has permanently rejected a message with only alerts that began after the last flush.
+    pub has_refused_early: bool,
     /// Whether the receiver has also refused the simplified forms of the message, such as plain text, since the last
     /// flush.
     pub has_tried_forms: bool,
@@ -154,6 +156,7 @@ impl GroupState {
                 undelivered: UndeliveredFirings::default(),
                 is_shortened: false,
                 is_suspended: false,
+                has_refused_early: false,
                 has_tried_forms: false,
                 refused_logins: 0,
                 followed_up: 0,

@@ -36,7 +36,8 @@ impl BetweenFlushes<'_> {
     /// Builds the message from the group's current alerts and mutes, which are in `found`.
     ///
     /// Once a silence or an inhibition has interrupted the retries, a message is sent only for what the last flush
-    /// wanted to send. The exception is a new firing alert while another alert of the group is inhibited.
+    /// wanted to send. The exception is a new firing alert while another alert of the group is inhibited, unless
+    /// the receiver has rejected such an early message since the flush.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
         let has_dropped = self.pending().is_some_and(|pending| pending.undelivered.follow_mutes(&found.snapshots));
         let has_suspended = self.has_suspended(&found);
@@ -51,10 +52,15 @@ impl BetweenFlushes<'_> {
         // A silence shows that a person knows of the problem, and an inhibition does not. The new alert may be the
         // critical one that has replaced an undelivered warning. Resolutions wait for their flush even then, or a short
         // recovery would close the incident.
-        let may_replace_inhibited = content.has_new_firing() && found.suppressed.has(Suppression::Inhibition);
-        if has_met_mute && !may_replace_inhibited && !content.log_only && !self.has_unmuted(&found) {
-            content.reason = None;
-            content.ends_wait_until = None;
+        let was_refused = self.pending().is_some_and(|pending| pending.has_refused_early);
+        let may_replace_inhibited =
+            content.has_new_firing() && found.suppressed.has(Suppression::Inhibition) && !was_refused;
+        if has_met_mute && !content.log_only && !self.has_unmuted(&found) {
+            content.is_early = may_replace_inhibited;
+            if !may_replace_inhibited {
+                content.reason = None;
+                content.ends_wait_until = None;
+            }
         }
         content
     }

@@ -52,6 +52,8 @@ pub(crate) struct Content {
     pub has_past_firing: bool,
     /// Whether alerts were left out of the message because they were muted after the flush that wanted to send them.
     pub has_suspended: bool,
+    /// Whether the message has nothing that the last flush wanted to send, only alerts that began since.
+    pub is_early: bool,
     /// The log entry with which the alerts were compared.
     pub prior_entry: Option<Arc<LogEntry>>,
     /// Until when resolved alerts are left out of the message; `None` if they do not have to wait. They wait because a
@@ -146,6 +148,7 @@ impl Composer {
             has_only_on_disk: false,
             has_past_firing: false,
             has_suspended: false,
+            is_early: false,
             posted_elsewhere: reason.is_some(),
             ends_wait_until: if due.is_some() { ends_wait_until } else { None },
             held_until: held_until(found, &dedup),

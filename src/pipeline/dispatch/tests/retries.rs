@@ -2,7 +2,7 @@
 
 use super::{
     fixtures::silence,
-    world::{Setup, World},
+    world::{Answer, Setup, World},
 };
 
 /// The accepted messages of the first integration, as `firing/resolved`.
@@ -168,6 +168,45 @@ async fn an_alert_that_inhibits_a_retried_one_is_sent_when_the_receiver_is_back(
         w.at(700.0).await;
         assert_eq!(messages(&w).len(), 1, "{ended:?}");
     }
+}
+
+/// At 20, `target` is undelivered and inhibited by `source`, and the receiver has long been back. It answers the early
+/// message about `source` with `answer`.
+async fn world_after_early_message(answer: Answer) -> World {
+    let w = world_with_inhibition();
+    w.hook(0).refuse_until(3.0);
+    w.fire(&["target"]);
+    w.at(3.0).await;
+    w.hook(0).script([answer]);
+    w.fire(&["source"]);
+    w.at(20.0).await;
+    w
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rejected_early_message_is_not_repeated_and_ends_no_suspended_retries() {
+    let w = world_after_early_message(Answer::Status(400)).await;
+    let requests = w.hook(0).requests().len();
+    w.at(30.0).await;
+    assert_eq!((messages(&w).len(), w.hook(0).requests().len()), (0, requests));
+
+    w.resolve(&["source"]);
+    w.at(35.0).await;
+    assert!(matches!(&messages(&w)[..], [one] if one.starts_with("target/")), "{:?}", messages(&w));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_suspended_alert_that_fires_again_after_an_early_message_is_sent_when_its_mute_ends() {
+    let w = world_after_early_message(Answer::Accept).await;
+    w.resolve(&["target"]);
+    w.at(25.0).await;
+    w.fire(&["target"]);
+    w.at(30.0).await;
+    assert_eq!(messages(&w), ["source/"]);
+
+    w.resolve(&["source"]);
+    w.at(35.0).await;
+    assert!(matches!(&messages(&w)[..], [_, second] if second.contains("target")), "{:?}", messages(&w));
 }
 
 #[tokio::test(start_paused = true)]
