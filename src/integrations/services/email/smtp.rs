@@ -84,12 +84,19 @@ fn is_transient(reply: &str) -> bool {
     const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
 
-    // The class 4.7 is a policy, 4.2.2 is a full mailbox, and 4.5.3 means that this mail has too many recipients
-    // (RFC 3463).
+    // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
     let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
-    let is_temporary = reply.contains("temporar") && !reply.contains(" 4.2.2");
+    let is_temporary = reply.contains("temporar") && !blames_mailbox(&reply);
     let is_limit = WORDS.iter().any(|word| reply.contains(word));
     is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
+}
+
+/// Whether the text of `reply` says that the mailbox is full (4.2.2 in RFC 3463) or disabled. That lasts until somebody
+/// acts, even if the reply calls it temporary.
+fn blames_mailbox(reply: &str) -> bool {
+    let reply = reply.to_ascii_lowercase();
+    let is_about_it = |word: &str| ["4.2.2", "full", "quota", "overquota", "disabled"].contains(&word);
+    reply.split([' ', ',', ';', ':', '(', ')']).any(|word| is_about_it(word.trim_end_matches('.')))
 }
 
 impl Failure {
@@ -489,8 +496,9 @@ impl<'a> Session<'a> {
     /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, and is left out only when the mail cannot
     /// wait for another retry.
     ///
-    /// The first attempt offers every address, because greylisting counts from an address's first offer. A retry stops
-    /// at its first deferral, because some servers limit the rate of RCPT commands.
+    /// The first attempt offers every address, because greylisting counts from an address's first offer. But some
+    /// servers limit the rate of RCPT commands. So a retry stops at its first deferral, and so does an attempt whose
+    /// first deferral blames the mailbox.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
@@ -504,11 +512,13 @@ impl<'a> Session<'a> {
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
                 // With 421 the server closes the connection, whatever the address is.
-                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
+                Cause::Reply { code: code @ 400..500, ref text } if code != 421 && message.to.len() > 1 => {
                     if !notification.cannot_wait {
+                        let is_last_offer =
+                            notification.was_deferred || (first_deferral.is_none() && blames_mailbox(text));
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
                         first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
-                        if notification.was_deferred {
+                        if is_last_offer {
                             break;
                         }
                         continue;

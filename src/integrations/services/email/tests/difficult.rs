@@ -239,13 +239,18 @@ async fn every_address_is_offered_before_a_deferral_ends_the_attempt() {
 }
 
 #[tokio::test]
-async fn a_retry_offers_the_addresses_after_a_deferred_one_only_if_the_mail_cannot_wait() {
-    for (cannot_wait, offers) in [(false, 1), (true, 3)] {
-        let acts = vec![("RCPT TO:<full@", say("452 4.2.2 Mailbox full"))];
+async fn a_retry_or_a_full_mailbox_ends_the_offers_unless_the_mail_cannot_wait() {
+    for (reply, was_deferred, cannot_wait, offers) in [
+        ("450 4.2.0 Greylisted", true, false, 1),
+        ("451 <full@example.org>: Please try again later", false, false, 3),
+        ("452 4.2.2 Mailbox full", false, false, 1),
+        ("452 4.2.2 Mailbox full", true, true, 3),
+    ] {
+        let acts = vec![("RCPT TO:<full@", say(reply))];
         let server = Server::start(Script { acts, ..Script::default() }).await;
         let to = "full@example.org, ann@example.org, bob@example.org".into();
         let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-        let retry = Notification { was_deferred: true, cannot_wait, ..notification("api") };
+        let retry = Notification { was_deferred, cannot_wait, ..notification("api") };
 
         assert_eq!(email(config).notify(&retry).await.is_ok(), cannot_wait);
         assert_eq!(server.received().iter().filter(|line| line.starts_with("RCPT")).count(), offers);
@@ -264,6 +269,8 @@ async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throt
         ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled),
         ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
         ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred),
+        ("452 Mailbox temporarily over quota.", Progress::Deferred),
+        ("450 4.2.1 Mailbox temporarily disabled", Progress::Deferred),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {
