@@ -15,7 +15,7 @@ use super::{
     pagers::Pagers,
 };
 use crate::{
-    alert::Labels,
+    alert::{Labels, own::is_undelivered_alarm},
     app::rehearsal,
     base::clock::Time,
     carillonctl::rehearsing::{
@@ -358,7 +358,11 @@ impl<'c> Comparison<'c> {
             match (old.inhibited_by(alert, self.now), new.inhibited_by(alert, self.now)) {
                 (None, Some((source, rule))) => {
                     let was_notified = self.destinations.reached_by(alert).values().any(|[old, _]| !old.is_empty());
-                    let weight = if was_notified { Weight::Worse } else { Weight::Harmless };
+                    let weight = match (was_notified, is_undelivered_alarm(alert)) {
+                        (true, true) => Weight::Nobody,
+                        (true, false) => Weight::Worse,
+                        (false, _) => Weight::Harmless,
+                    };
                     let source = new.source(source).map(|entry| entry.labels().clone()).unwrap_or_default();
                     let cause = format!("inhibited by inhibit_rules[{rule}]");
                     let exemption = explanations::lost_exemption(self.configs[0], alert, &source);

@@ -12,14 +12,12 @@ use crate::{
     },
     carillonctl::rehearsing::{
         destinations::Destinations,
-        effects::{Effect, Effects, Weight, with_label},
+        effects::{Effect, Effects, Weight},
     },
     pipeline::on_call::Watched,
 };
 
 const ID: &str = "example";
-/// The names of all labels that a `NotificationUndelivered` alert has.
-const LABELS: [&str; 5] = ["alert", "alertname", "integration", "receiver", UNDELIVERED_ID];
 
 pub struct Fallbacks<'c> {
     destinations: &'c Destinations<'c>,
@@ -41,25 +39,32 @@ impl<'c> Fallbacks<'c> {
         self.possible[1].iter().map(alarm_of).filter(has_fallback).collect()
     }
 
-    /// Makes the `NotificationUndelivered` alerts among the generated examples in `derived` realistic: adds the labels
-    /// that Carillon would set, and drops the alerts that it could never raise.
+    /// Replaces each `NotificationUndelivered` among the generated examples in `derived` by those that Carillon could
+    /// raise.
     pub fn correct(&self, derived: &mut Derived) {
-        let as_raised = |alert: Labels| {
-            if alert.get("alertname") != Some(UNDELIVERED_ALERT) {
-                return Some(alert);
-            }
+        derived.alerts = mem::take(&mut derived.alerts).into_iter().flat_map(|alert| self.as_raised(alert)).collect();
 
-            let receiver = alert.get("receiver").or(self.possible[1].first().map(|one| &*one.receiver))?;
-            let exists = |one: &Watched| {
-                *one.receiver == *receiver && alert.get("integration").is_none_or(|kind| *kind == *one.kind)
-            };
-            let is_possible = self.possible[1].iter().any(exists) && alert.names().all(|name| LABELS.contains(&name));
-            is_possible.then(|| with_label(&with_label(&alert, "receiver", receiver), UNDELIVERED_ID, ID))
+        let with_source = |(target, source): (Labels, Labels)| {
+            self.as_raised(target).into_iter().map(move |target| (target, source.clone()))
         };
-        derived.alerts = mem::take(&mut derived.alerts).into_iter().filter_map(as_raised).collect();
+        derived.pairs = mem::take(&mut derived.pairs).into_iter().flat_map(with_source).collect();
+    }
 
-        let pairs = mem::take(&mut derived.pairs).into_iter();
-        derived.pairs = pairs.filter_map(|(target, source)| Some((as_raised(target)?, source))).collect();
+    /// Returns an ordinary `example` as it is. For `NotificationUndelivered`, returns one alert for each integration that
+    /// could fail, with the example's label `alert`. If the example names an existing receiver, only its integrations
+    /// count.
+    fn as_raised(&self, example: Labels) -> Vec<Labels> {
+        if example.get("alertname") != Some(UNDELIVERED_ALERT) {
+            return vec![example];
+        }
+
+        let is_named = |one: &Watched| example.get("receiver") == Some(&*one.receiver);
+        let names_none = !self.possible[1].iter().any(is_named);
+        let failing = self.possible[1].iter().filter(|one| names_none || is_named(one));
+
+        let mut more = vec![(UNDELIVERED_ID, ID)];
+        more.extend(example.get("alert").map(|title| ("alert", title)));
+        failing.map(|one| one.alarm_labels(&more)).collect()
     }
 
     /// Records in `effects` each of `alerts` whose failed delivery nobody would hear of any more. Carillon reports a
@@ -124,7 +129,7 @@ receivers:
             FILE.replace("ROUTE", "").replace("on-call", "pager"),
             old.replace("receiver=on-call", "receiver=team"),
             old.replace(": on-call", ": pager"),
-            old.replace("routes: [", "routes: [{matchers: [alertname=~N.+]}, "),
+            old.replace("routes: [", "routes: [{matchers: [alertname=~N.+, severity!=info]}, "),
             old.replace(", webhook_configs: [{url: 'http://x/sms'}]", ""),
             old.replace("receiver: sms", "receiver: on-call"),
         ] {
@@ -163,6 +168,37 @@ receivers:
 
         let (text, passes) = gate(&old, &old.replace(": on-call", ": pager").replace("key: k", "key: new"));
         assert!(!passes && text.contains("! loses the fallback of on-call"), "{text}");
+    }
+
+    #[test]
+    fn a_rule_that_inhibits_the_fallback_or_an_alert_beside_it_fails() {
+        let old = FILE.replace("ROUTE", &ROUTE.replace(", receiver=on-call", ""));
+        for target in [
+            "alertname=NotificationUndelivered",
+            "alertname=NotificationUndelivered, integration=webhook",
+            "alertname=NotificationUndelivered, receiver=~te.*",
+            "alertname=~NotificationUndelivered|PodDown, severity=critical",
+        ] {
+            let new = format!("{old}inhibit_rules: [{{source_matchers: [a=b], target_matchers: [{target}]}}]");
+            let (text, passes) = gate(&old, &new);
+            assert!(!passes && text.contains("inhibited by inhibit_rules[0]"), "{new}\n{text}");
+        }
+    }
+
+    #[test]
+    fn a_child_of_a_fallback_route_is_guarded() {
+        for (parent, child) in [
+            ("alertname=NotificationUndelivered, receiver=~on-.*", "alert=DiskFull"),
+            ("alertname=~NotificationUndelivered|PrometheusDown", "team=db"),
+        ] {
+            let route =
+                format!("{{matchers: [{parent}], receiver: sms, routes: [{{matchers: [{child}], receiver: db}}]}},");
+            let without = FILE.replace("ROUTE", &route) + "- {name: db";
+
+            let (text, passes) =
+                gate(&format!("{without}, pagerduty_configs: [{{routing_key: d}}]}}"), &(without + "}"));
+            assert!(!passes && text.contains("reaches nobody"), "{route}\n{text}");
+        }
     }
 
     #[test]

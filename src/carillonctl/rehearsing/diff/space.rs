@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::{
-    alert::{Labels, matcher::Matcher},
+    alert::{Labels, matcher::Matcher, own::UNDELIVERED_ALERT},
     go::re2,
 };
 
@@ -189,6 +189,8 @@ fn values_of(
         }
     }
     values.extend(unnamed);
+    // Carillon's own alert has only a few labels, so it cannot stand for the other alerts of a matcher.
+    values.sort_by_key(|value| value == UNDELIVERED_ALERT);
 
     let mut seen = HashSet::new();
     values.retain(|value| seen.insert(value.clone()));
