@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::{
     ConfigError,
-    places::{Place, places},
+    places::{Place, places_with_aliased_values},
 };
 use crate::{
     go::{
@@ -247,7 +247,7 @@ impl Expansion {
     /// replaced entirely, because it may quote any part of the value. `file` is the text of the configuration file.
     pub(super) fn hide_from(&self, error: ConfigError, file: &str) -> ConfigError {
         let ConfigError::Invalid { message: said, mut faults } = error else { return error };
-        let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places(file) };
+        let mut expanded = if self.scalars.is_empty() { Vec::new() } else { places_with_aliased_values(file) };
         expanded.retain(|place| VARIABLE.is_match(&place.value));
 
         let mut is_reworded = false;
@@ -381,6 +381,15 @@ mod tests {
         for route in ["group_wait: $(A)", "continue: $(A)", "routes: [{receiver: $(A)}]", "group_by: [$(A), $(A)]"] {
             let text = format!("route:\n  receiver: r\n  {route}\nreceivers: [{{name: r}}]");
             let error = load(&text, |_| Some("1hush\"hush-hush".to_owned())).unwrap_err();
+            assert!(!format!("{error:?}").contains("hush") && error.to_string().contains("$(A)"), "{error:?}");
+        }
+    }
+
+    #[test]
+    fn an_error_about_an_alias_quotes_no_part_of_the_variable() {
+        for route in ["group_wait: *a", "continue: *a"] {
+            let text = format!("receivers: [{{name: r}}, {{name: &a $(A)}}]\nroute:\n  receiver: r\n  {route}\n");
+            let error = load(&text, |_| Some("1hush2hush-hush".to_owned())).unwrap_err();
             assert!(!format!("{error:?}").contains("hush") && error.to_string().contains("$(A)"), "{error:?}");
         }
     }

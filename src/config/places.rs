@@ -27,14 +27,23 @@ pub fn places(text: &str) -> Vec<Place> {
     Tree::parse(text).map(|tree| of_tree(&tree, ALL)).unwrap_or_default()
 }
 
+/// Like [`places`], but an alias of a scalar has the value of that scalar.
+pub(super) fn places_with_aliased_values(text: &str) -> Vec<Place> {
+    Tree::parse(text).map(|tree| collect(&tree, ALL, aliased_scalar)).unwrap_or_default()
+}
+
 /// A predicate that selects the entries of a YAML file by their key and value.
 pub type Choice = fn(&str, &str) -> bool;
 
 pub const ALL: Choice = |_, _| true;
 
 pub(super) fn of_tree(tree: &Tree, is_chosen: Choice) -> Vec<Place> {
-    let mut collector =
-        PlaceCollector { tree, is_chosen, path: String::new(), open_aliases: 0, aliased_places: 0, found: Vec::new() };
+    collect(tree, is_chosen, scalar)
+}
+
+fn collect(tree: &Tree, is_chosen: Choice, value_of: fn(&Tree, NodeId) -> &str) -> Vec<Place> {
+    let (path, found) = (String::new(), Vec::new());
+    let mut collector = PlaceCollector { tree, is_chosen, value_of, path, open_aliases: 0, aliased_places: 0, found };
     if let Some(root) = tree.root() {
         collector.below(root, 0);
     }
@@ -62,6 +71,7 @@ pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
 struct PlaceCollector<'t> {
     tree: &'t Tree,
     is_chosen: Choice,
+    value_of: fn(&Tree, NodeId) -> &str,
     path: String,
     open_aliases: usize,
     aliased_places: usize,
@@ -111,7 +121,7 @@ impl PlaceCollector<'_> {
         }
         self.aliased_places += usize::from(self.open_aliases > 0);
 
-        let value = scalar(self.tree, id);
+        let value = (self.value_of)(self.tree, id);
         if (self.is_chosen)(key, value) {
             self.found.push(Place { path: self.path.clone(), key: key.to_owned(), value: value.to_owned(), line });
         }
@@ -124,6 +134,10 @@ fn scalar(tree: &Tree, id: NodeId) -> &str {
         Kind::Scalar { text, .. } => text,
         _ => "",
     }
+}
+
+fn aliased_scalar(tree: &Tree, id: NodeId) -> &str {
+    scalar(tree, if let Kind::Alias(target) = tree.kind(id) { *target } else { id })
 }
 
 #[cfg(test)]
