@@ -327,8 +327,8 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     let chooser = LabelChooser::among(&page.items);
     let rows = page.items.iter().map(|member| {
         let mut row = writer.row(member.alert, member.group, member.state(), &chooser);
-        let text = RowText::of(member.alert.labels(), &member.alert.entry.lock().annotations);
-        let (labels, more) = chooser.fitting(member.alert.labels(), &text, TABLE_LABELS_WIDTH);
+        // A label that the summary names is shown too, because here it is the only link that filters by it.
+        let (labels, more) = chooser.fitting(member.alert.labels(), &RowText::default(), TABLE_LABELS_WIDTH);
         row.line.more_labels = more;
         row.line.labels =
             labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();

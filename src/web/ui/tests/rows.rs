@@ -204,5 +204,6 @@ async fn a_shared_instance_label_does_not_push_out_the_affected_object() {
 
     let page = browser.page("/alerts?view=flat&filter=alertname%3DPostgresTableNotVacuumed").await;
     let rows = texts(&page, "c-lab", "</td>").concat();
-    assert!(rows.contains("relname=sessions") && !rows.contains("instance="), "{rows}");
+    assert!(rows.contains("relname=sessions"), "{rows}");
+    assert!(rows.contains("instance="), "a flat row cannot be opened, so it needs the host's filter link: {rows}");
 }
