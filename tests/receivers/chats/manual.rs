@@ -93,6 +93,24 @@ async fn recipes_render_what_their_services_expect() {
     assert_eq!(message["blocks"][2]["text"]["text"], format!("resolved High a api: {SUMMARY}"));
 }
 
+#[tokio::test(start_paused = true)]
+async fn long_labels_push_no_alert_out_of_a_recipe() {
+    let mut notification = update();
+    let alert = notification.alerts[0].clone();
+    notification.alerts = vec![alert; 10];
+    for (number, alert) in notification.alerts.iter_mut().enumerate() {
+        alert.labels = Labels::from_pairs([("id", "x".repeat(3000)), ("instance", format!("host-{number:02}"))]);
+    }
+
+    for name in ["ntfy", "googlechat-webhook", "dingtalk-webhook", "feishu-webhook", "wecom-webhook"] {
+        let vendor = Vendor::start(|_| Answer::status(200)).await;
+        build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
+
+        let body = vendor.last().json().to_string();
+        assert_eq!(body.matches("firing host-").count(), 10, "{name}: {body}");
+    }
+}
+
 #[test]
 fn check_config_and_migrate_say_when_alertmanager_will_not_load_a_file() {
     let dir = tempfile::tempdir().unwrap();
