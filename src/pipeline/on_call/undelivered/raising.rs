@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     alert::{Labels, Posted, own::UNDELIVERED_ID},
+    base::clock::delta,
     pipeline::{
         delivery::failed_first_attempts::FailedFirstAttempt,
         dispatch::undelivered::{AlarmTimers, UndeliveredLookup},
@@ -66,12 +67,14 @@ impl AlarmRaiser<'_> {
     /// Returns how many more separate `NotificationUndelivered` alerts may be raised before [`SINGLE_ALARMS_MAX`] is
     /// reached.
     ///
-    /// In a cluster, one that was resolved after an alert in `uncovered` became due still counts. A peer may have
-    /// failed that alert earlier and be gathering it, and an alarm that is raised early here would delay that report.
-    /// Other resolved ones do not count, so that a short outage does not keep the next alert from being raised early.
+    /// A resolved one does not count, so that a short outage does not keep the next alert from being raised early. The
+    /// exception is one that was resolved after an alert in `uncovered` became due, if this node failed that alert much
+    /// later. A peer may then have failed it first and be gathering it, and an early alarm would delay that report.
     fn alarms_left(&self, uncovered: &[&FailedFirstAttempt]) -> usize {
-        let first_due = uncovered.iter().map(|failure| failure.due_at).min();
+        let failed_late = uncovered.iter().filter(|failure| failure.failed_at - failure.due_at > delta(LATENESS_MAX));
+        let first_due = failed_late.map(|failure| failure.due_at).min();
         let is_gathered = |alarm: &Alarm| self.has_peers && first_due.is_some_and(|due_at| due_at < alarm.ends_at);
+
         let is_recent = |alarm: &Alarm| self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let counted = self.alarms.iter().filter(|alarm| is_recent(alarm) && (alarm.is_open || is_gathered(alarm)));
 

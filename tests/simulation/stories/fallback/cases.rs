@@ -33,6 +33,7 @@ on_one_node_and_three!(
     a_storm_costs_few_messages_and_hides_no_later_alert,
     a_new_firing_is_reported_after_its_resolution_has_failed,
     a_short_alert_after_a_short_storm_is_reported_through_a_restart,
+    a_short_alert_that_fails_just_before_a_storm_ends_is_reported_through_a_restart,
 );
 
 fn failing(nodes: usize, config: &str) -> Site {
@@ -279,6 +280,28 @@ fn a_short_alert_after_a_short_storm_is_reported_through_a_restart(nodes: usize)
     site.assert_sent_to("sms", 10, &[(140, ALARM), (160, ALARM_ENDS)]);
 }
 
+fn a_short_alert_that_fails_just_before_a_storm_ends_is_reported_through_a_restart(nodes: usize) {
+    let mut site = failing(nodes, CONFIG);
+    for alert in ["A/a", "B/a", "C/a", "D/a"] {
+        site.fire(alert);
+    }
+    site.until(10);
+    site.fire("Load/a");
+    site.until(43);
+    assert_eq!(alarms(&mut site).len(), 4);
+
+    let mut silence = site.draft("known", 900);
+    silence["matchers"] = json!([{"name": "alertname", "value": "A|B|C|D", "isRegex": true}]);
+    site.post_silence(&silence);
+    site.until(55);
+    site.resolve("Load/a");
+    site.until(60);
+    site.restart_all();
+
+    site.until(115);
+    site.assert_sent_to("sms", 15, &[(100, "NotificationUndelivered/Load")]);
+}
+
 #[test]
 fn nothing_is_raised_without_a_route_that_the_alarm_reaches() {
     for (from, to) in
@@ -343,7 +366,7 @@ fn an_inhibition_after_the_end_does_not_cancel_the_report() {
 }
 
 #[test]
-fn a_storm_keeps_its_alarm_and_lists_no_alert_that_was_muted_meanwhile() {
+fn the_title_of_a_storm_names_no_alert_that_was_muted_meanwhile() {
     let mut site = failing(1, CONFIG);
     for alert in ["Disk/a", "E/a", "F/a", "G/a", "H/a", "I/a"] {
         site.fire(alert);
@@ -352,8 +375,7 @@ fn a_storm_keeps_its_alarm_and_lists_no_alert_that_was_muted_meanwhile() {
     site.silence("known", 900);
 
     site.until(2 * MINUTE);
-    site.assert_sent_to("sms", 5, &[(90, "NotificationUndelivered/Disk and 5 more")]);
-    assert!(site.sent("sms")[0].alerts[0].annotations.get("description").unwrap().starts_with("E {"));
+    site.assert_sent_to("sms", 5, &[(90, "NotificationUndelivered/E and 4 more")]);
 }
 
 #[test]

@@ -255,8 +255,11 @@ fn the_fallback_keeps_its_promises() {
 
 #[test]
 fn a_storm_is_reported_in_time_although_its_first_alarms_resolve() {
-    let life = Life::with_storm(651);
-    assert_eq!(storm_judge::harms(&life, &life.play(651, true)), [""; 0]);
+    // The second seed's alarm is replaced, because its first alert is muted.
+    for seed in [651, 7_100_615] {
+        let life = Life::with_storm(seed);
+        assert_eq!(storm_judge::harms(&life, &life.play(seed, true)), [""; 0], "seed {seed}");
+    }
 }
 
 #[test]
