@@ -238,6 +238,7 @@ fn findings(children: &[Child]) -> baseline::Findings {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn the_judge_fails_nodes_that_do_not_communicate() {
     let (table, failed) = simulate_all(0..2, Together::Not, MINUTES_MIN);
     assert!(!baseline::Baseline::of("faults").news(&(0..2), &findings(&failed)).is_empty());
@@ -261,6 +262,7 @@ fn simulate_some(together: Together, class: &'static str, seeds: std::ops::Range
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn nodes_that_only_wait_for_their_turn_repeat_each_other_and_say_what_is_not_true_any_more() {
     let sums = simulate_without(Without::Questions, "slow", 14..17);
     assert!(sums.duplicates > sums.needed / 10, "duplicates {} of {} needed", sums.duplicates, sums.needed);
@@ -268,6 +270,7 @@ fn nodes_that_only_wait_for_their_turn_repeat_each_other_and_say_what_is_not_tru
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn disabling_a_cluster_rule_causes_more_wrong_messages() {
     type Figure = fn(&Line) -> u64;
     let cases: [(Without, &str, std::ops::Range<u64>, Figure); 4] = [
@@ -284,6 +287,7 @@ fn disabling_a_cluster_rule_causes_more_wrong_messages() {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn nodes_that_do_not_heed_each_others_failures_try_a_receiver_that_is_out_more_often() {
     let [with, without] = [Together::Cluster, Together::Without(Without::Failures)]
         .map(|together| simulate_some(together, "refuse", 0..2));

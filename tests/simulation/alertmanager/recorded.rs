@@ -258,12 +258,14 @@ fn check(recording: &[u8], events: Events, known: &[(u64, usize)]) {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn without_races_the_model_makes_the_requests_of_the_real_alertmanager() {
     let recording = include_bytes!("../../differential/alertmanager-0.33.1-apart.jsonl.gz");
     check(recording, Events::Apart, &[]);
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn with_races_the_model_differs_from_the_real_alertmanager_only_in_known_lives() {
     let recording = include_bytes!("../../differential/alertmanager-0.33.1.jsonl.gz");
     check(recording, Events::Racing, &KNOWN);

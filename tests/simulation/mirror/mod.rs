@@ -175,6 +175,7 @@ fn shrunk_lives_meet_the_specification_and_need_their_switches() {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn a_planted_fault_turns_the_mirror_red() {
     let lives = Life::all_short(&[Setting::PlantedFault], 2);
     let known = Baseline::of("mirror-short");
@@ -186,6 +187,7 @@ fn a_planted_fault_turns_the_mirror_red() {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn the_random_lives_need_each_switch() {
     for (switch, _) in ROWS {
         let without = Player::Steady(Differences::ALL.without(switch));

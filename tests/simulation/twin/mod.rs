@@ -110,6 +110,7 @@ fn findings(verdicts: &[(u64, Verdict)]) -> Findings {
 }
 
 #[test]
+#[ignore = "tests a judge or the model: see .ci/simulations"]
 fn a_planted_fault_turns_the_twin_red() {
     let is_red = |has_planted_fault| {
         let play = |seed| (seed, verdict_of(&Life { has_planted_fault, ..draw::life(seed) }));
