@@ -91,12 +91,16 @@ fn is_transient(reply: &str) -> bool {
     is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
 }
 
-/// Whether the text of `reply` says that the mailbox is full (4.2.2 in RFC 3463) or disabled. That lasts until somebody
-/// acts, even if the reply calls it temporary.
+/// Whether the text of `reply` says that the mailbox is unknown, disabled or full, by its code (RFC 3463) or in words.
+/// That lasts until somebody acts, even if the reply calls it temporary.
 fn blames_mailbox(reply: &str) -> bool {
+    const CODES: [&str; 3] = ["4.1.1", "4.2.1", "4.2.2"];
+    const WORDS: [&str; 6] = ["full", "quota", "overquota", "storage", "disabled", "suspended"];
     let reply = reply.to_ascii_lowercase();
-    let is_about_it = |word: &str| ["4.2.2", "full", "quota", "overquota", "disabled"].contains(&word);
-    reply.split([' ', ',', ';', ':', '(', ')']).any(|word| is_about_it(word.trim_end_matches('.')))
+
+    let outside_addresses = reply.split_whitespace().filter(|part| !part.contains('@'));
+    let words = outside_addresses.flat_map(|part| part.split(|char: char| !char.is_alphanumeric() && char != '.'));
+    words.map(|word| word.trim_end_matches('.')).any(|word| CODES.contains(&word) || WORDS.contains(&word))
 }
 
 impl Failure {
@@ -514,8 +518,8 @@ impl<'a> Session<'a> {
                 // With 421 the server closes the connection, whatever the address is.
                 Cause::Reply { code: code @ 400..500, ref text } if code != 421 && message.to.len() > 1 => {
                     if !notification.cannot_wait {
-                        let is_last_offer =
-                            notification.was_deferred || (first_deferral.is_none() && blames_mailbox(text));
+                        let is_lasting = blames_mailbox(text) && !is_transient(text);
+                        let is_last_offer = notification.was_deferred || (first_deferral.is_none() && is_lasting);
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
                         first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
                         if is_last_offer {

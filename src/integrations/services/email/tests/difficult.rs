@@ -243,6 +243,8 @@ async fn a_retry_or_a_full_mailbox_ends_the_offers_unless_the_mail_cannot_wait()
     for (reply, was_deferred, cannot_wait, offers) in [
         ("450 4.2.0 Greylisted", true, false, 1),
         ("451 <full@example.org>: Please try again later", false, false, 3),
+        ("450 4.2.1 Greylisted", false, false, 3),
+        ("450 4.1.1 <full@example.org>: User unknown", false, false, 1),
         ("452 4.2.2 Mailbox full", false, false, 1),
         ("452 4.2.2 Mailbox full", true, true, 3),
     ] {
@@ -271,6 +273,11 @@ async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throt
         ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred),
         ("452 Mailbox temporarily over quota.", Progress::Deferred),
         ("450 4.2.1 Mailbox temporarily disabled", Progress::Deferred),
+        ("450 4.2.1 Temporarily unavailable", Progress::Deferred),
+        ("450 Account temporarily suspended", Progress::Deferred),
+        ("452 Temporarily over-quota", Progress::Deferred),
+        ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred),
+        ("451 Temporary failure [4.2.2]", Progress::Deferred),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {
