@@ -12,7 +12,7 @@ use crate::{
     },
     carillonctl::rehearsing::{
         destinations::Destinations,
-        effects::{Effect, Effects, Weight},
+        effects::{Effect, Effects, Weight, with_label},
     },
     pipeline::on_call::Watched,
 };
@@ -44,10 +44,28 @@ impl<'c> Fallbacks<'c> {
     pub fn correct(&self, derived: &mut Derived) {
         derived.alerts = mem::take(&mut derived.alerts).into_iter().flat_map(|alert| self.as_raised(alert)).collect();
 
-        let with_source = |(target, source): (Labels, Labels)| {
-            self.as_raised(target).into_iter().map(move |target| (target, source.clone()))
-        };
-        derived.pairs = mem::take(&mut derived.pairs).into_iter().flat_map(with_source).collect();
+        for (example, source) in mem::take(&mut derived.pairs) {
+            for target in self.as_raised(example.clone()) {
+                let source = self.kept_equal(&source, &example, &target);
+                derived.pairs.insert((target, source));
+            }
+        }
+    }
+
+    /// Returns `source` with the values of `target` for the labels in an `equal` list that it shared with `example`.
+    fn kept_equal(&self, source: &Labels, example: &Labels, target: &Labels) -> Labels {
+        let rules = self.destinations.configs.iter().flat_map(|config| &config.inhibit_rules);
+
+        let mut kept = source.clone();
+        for name in rules.flat_map(|rule| &rule.equal) {
+            if let Some(value) = target.get(name)
+                && source.get(name) == example.get(name)
+                && source.get(name) != Some(value)
+            {
+                kept = with_label(&kept, name, value);
+            }
+        }
+        kept
     }
 
     /// Returns an ordinary `example` as it is. For `NotificationUndelivered`, returns one alert for each integration that
@@ -182,6 +200,18 @@ receivers:
             let new = format!("{old}inhibit_rules: [{{source_matchers: [a=b], target_matchers: [{target}]}}]");
             let (text, passes) = gate(&old, &new);
             assert!(!passes && text.contains("inhibited by inhibit_rules[0]"), "{new}\n{text}");
+        }
+    }
+
+    #[test]
+    fn a_rule_that_compares_the_alarms_labels_fails_and_one_that_compares_others_passes() {
+        let old = FILE.replace("ROUTE", &ROUTE.replace(", receiver=on-call", ""));
+        for (equal, is_harmless) in [("integration", false), ("receiver, integration", false), ("cluster", true)] {
+            let rule = format!(
+                "source_matchers: [cluster=b], target_matchers: [alertname=NotificationUndelivered], equal: [{equal}]"
+            );
+            let (text, passes) = gate(&old, &format!("{old}inhibit_rules: [{{{rule}}}]"));
+            assert_eq!(passes, is_harmless, "{equal}\n{text}");
         }
     }
 
