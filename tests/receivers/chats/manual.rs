@@ -109,6 +109,7 @@ async fn long_labels_push_no_alert_out_of_a_recipe() {
         let body = vendor.last().json().to_string();
         assert_eq!(body.matches("firing host-").count(), 10, "{name}: {body}");
     }
+    assert_eq!(slack_message(&notification).await.to_string().matches("firing host-").count(), 10);
 }
 
 #[test]
