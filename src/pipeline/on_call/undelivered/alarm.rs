@@ -48,7 +48,7 @@ pub struct Alarm {
     /// The lowest severity among the undelivered alerts that the description lists, or `None` if none of them is in the
     /// store.
     lowest: Option<Level>,
-    pub ends_at: Time,
+    ends_at: Time,
     only_on_disk: bool,
 }
 

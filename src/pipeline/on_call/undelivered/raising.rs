@@ -12,7 +12,6 @@ use super::{
 };
 use crate::{
     alert::{Labels, Posted, own::UNDELIVERED_ID},
-    base::clock::delta,
     pipeline::{
         delivery::failed_first_attempts::FailedFirstAttempt,
         dispatch::undelivered::{AlarmTimers, UndeliveredLookup},
@@ -56,7 +55,7 @@ impl AlarmRaiser<'_> {
             by_name.entry(failure.entry.name()).or_default().push(failure);
         }
 
-        let alarms_left = self.alarms_left(&uncovered);
+        let alarms_left = self.alarms_left();
         if by_name.len() <= alarms_left {
             by_name.values().filter_map(|alerts| self.post(alerts, false)).collect()
         } else {
@@ -65,21 +64,11 @@ impl AlarmRaiser<'_> {
     }
 
     /// Returns how many more separate `NotificationUndelivered` alerts may be raised before [`SINGLE_ALARMS_MAX`] is
-    /// reached.
-    ///
-    /// A resolved one does not count, so that a short outage does not keep the next alert from being raised early. The
-    /// exception is one that was resolved after an alert in `uncovered` became due, if this node failed that alert much
-    /// later. A peer may then have failed it first and be gathering it, and an early alarm would delay that report.
-    fn alarms_left(&self, uncovered: &[&FailedFirstAttempt]) -> usize {
-        let failed_late = uncovered.iter().filter(|failure| failure.failed_at - failure.due_at > delta(LATENESS_MAX));
-        let first_due = failed_late.map(|failure| failure.due_at).min();
-        let is_gathered = |alarm: &Alarm| self.has_peers && first_due.is_some_and(|due_at| due_at < alarm.ends_at);
-
-        let is_recent = |alarm: &Alarm| self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
-        let counted = self.alarms.iter().filter(|alarm| is_recent(alarm) && (alarm.is_open || is_gathered(alarm)));
-
+    /// reached. Resolved ones do not count, so that a short outage does not keep the next alert from being raised early.
+    fn alarms_left(&self) -> usize {
+        let is_recent = |alarm: &&Alarm| alarm.is_open && self.lookup.now - alarm.alert.accepted_at < STORM_WINDOW;
         let weight = |alarm: &Alarm| if alarm.has_unlisted { SINGLE_ALARMS_MAX } else { 1 };
-        SINGLE_ALARMS_MAX.saturating_sub(counted.map(weight).sum())
+        SINGLE_ALARMS_MAX.saturating_sub(self.alarms.iter().filter(is_recent).map(weight).sum())
     }
 
     /// Returns the post that raises one `NotificationUndelivered` for all `alerts`. Returns `None` if it is too early,

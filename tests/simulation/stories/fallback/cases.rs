@@ -303,6 +303,30 @@ fn a_short_alert_that_fails_just_before_a_storm_ends_is_reported_through_a_resta
 }
 
 #[test]
+fn a_short_alert_whose_request_hangs_beyond_a_storm_is_reported_through_a_restart() {
+    let mut site = Site::new(3, CONFIG);
+    site.fail("on-call", Failure::Hang);
+    for alert in ["A/a", "B/a", "C/a", "D/a"] {
+        site.fire(alert);
+    }
+    site.until(10);
+    site.fire("Load/a");
+    site.until(95);
+    assert_eq!(alarms(&mut site).len(), 4);
+
+    let mut silence = site.draft("known", 900);
+    silence["matchers"] = json!([{"name": "alertname", "value": "A|B|C|D", "isRegex": true}]);
+    site.post_silence(&silence);
+    site.until(110);
+    site.resolve("Load/a");
+    site.until(115);
+    site.restart_all();
+
+    site.until(175);
+    site.assert_sent_to("sms", 15, &[(160, "NotificationUndelivered/Load")]);
+}
+
+#[test]
 fn nothing_is_raised_without_a_route_that_the_alarm_reaches() {
     for (from, to) in
         [("Undelivered]", "Other]"), ("Undelivered]", "Undelivered, receiver=sms]"), ("routes: [", "routes: [{}, ")]
