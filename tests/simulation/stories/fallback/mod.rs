@@ -247,12 +247,14 @@ fn the_fallback_keeps_its_promises() {
             harms.retain(|harm| !harm.starts_with("LATE"));
         }
 
-        let [with_route, without] = life.comparable([requests.clone(), life.play(seed, false)]);
+        let control = life.play(seed, false);
+        let [with_route, without] = life.comparable([requests.clone(), control.clone()]);
         harms.extend(judge::changed_messages(&with_route, &without));
 
         if !harms.is_empty() {
             println!("seed {seed}: {life:?}");
             requests.iter().for_each(|request| println!("seed {seed}: {request}"));
+            control.iter().for_each(|request| println!("seed {seed}, without the route: {request}"));
         }
         harms
     });
