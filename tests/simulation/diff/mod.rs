@@ -142,6 +142,7 @@ fn verdict_of(seed: u64, start: Time) -> Verdict {
 }
 
 #[test]
+#[ignore = "a sweep of random cases: see .ci/simulations"]
 fn diff_fails_for_every_harmful_edit_and_passes_every_rewording() {
     let number = |name, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let start = Clock::system().now().duration_trunc(TimeDelta::days(1)).unwrap() + TimeDelta::days(2);

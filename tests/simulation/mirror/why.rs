@@ -25,11 +25,13 @@ use crate::{
 type Finding = Result<&'static str, String>;
 
 #[test]
+#[ignore = "a sweep of random cases: see .ci/simulations"]
 fn why_gives_each_firing_its_real_time_or_the_true_reason() {
     sweep(Life::calm);
 }
 
 #[test]
+#[ignore = "a sweep of random cases: see .ci/simulations"]
 fn why_stays_true_across_reloads_that_change_routes_and_receivers() {
     sweep(edited);
 }

@@ -129,11 +129,13 @@ fn sweep(is_damaged: bool) {
 }
 
 #[test]
+#[ignore = "a sweep of random cases: see .ci/simulations"]
 fn the_verdict_blames_no_page_with_the_same_file() {
     sweep(false);
 }
 
 #[test]
+#[ignore = "a sweep of random cases: see .ci/simulations"]
 fn the_verdict_lists_each_page_that_a_damaged_file_loses_or_delays() {
     sweep(true);
 }
