@@ -97,15 +97,11 @@ impl Alarm {
         self.has_unlisted
             && failure.due_at <= self.alert.accepted_at
             && Some(level(&failure.entry)) >= self.lowest
-            && (self.is_mixed() || self.title() == text::title(&[failure]))
+            && (text::is_mixed(self.title(), &self.alert.annotations) || self.title() == text::title(&[failure]))
     }
 
     fn title(&self) -> &str {
         self.alert.labels.get(text::ALERT_LABEL).unwrap_or_default()
-    }
-
-    fn is_mixed(&self) -> bool {
-        text::is_mixed(self.title(), &self.alert.annotations)
     }
 
     pub fn is_needed_for(&self, status: UndeliveredStatus) -> bool {
@@ -154,16 +150,15 @@ impl Alarm {
             }
         }
 
-        // An alarm would mislead if its title names a cleared alert, or if it lists no other. Labels cannot change, so a
-        // node that knows of the remaining alerts resolves it, and raises a new one.
-        let has_stale_title = self.is_mixed() && cleared.first() == self.listed.first();
-        let is_misleading = has_stale_title || cleared.len() == self.listed.len();
-        let is_replaced = is_misleading && self.is_needed && !self.is_reported;
+        // An alarm whose listed alerts are all cleared would mislead. A node that knows of unlisted ones resolves it,
+        // and raises a new one.
+        let lists_none = cleared.len() == self.listed.len();
+        let is_replaced = lists_none && self.is_needed && !self.is_reported;
 
         if !is_needed || is_replaced || lookup.timers(labels).is_none() {
             return Some(post(annotations, lookup.now.max(*starts_at)));
         }
-        if !cleared.is_empty() && !is_misleading {
+        if !cleared.is_empty() && !lists_none {
             return Some(post(&text::without(annotations, &cleared), lookup.now + ALARM_LIFETIME));
         }
 

@@ -390,7 +390,7 @@ fn an_inhibition_after_the_end_does_not_cancel_the_report() {
 }
 
 #[test]
-fn the_title_of_a_storm_names_no_alert_that_was_muted_meanwhile() {
+fn a_storm_keeps_its_alarm_and_lists_no_alert_that_was_muted_meanwhile() {
     let mut site = failing(1, CONFIG);
     for alert in ["Disk/a", "E/a", "F/a", "G/a", "H/a", "I/a"] {
         site.fire(alert);
@@ -399,7 +399,8 @@ fn the_title_of_a_storm_names_no_alert_that_was_muted_meanwhile() {
     site.silence("known", 900);
 
     site.until(2 * MINUTE);
-    site.assert_sent_to("sms", 5, &[(90, "NotificationUndelivered/E and 4 more")]);
+    site.assert_sent_to("sms", 5, &[(90, "NotificationUndelivered/Disk and 5 more")]);
+    assert!(site.sent("sms")[0].alerts[0].annotations.get("description").unwrap().starts_with("E {"));
 }
 
 #[test]
