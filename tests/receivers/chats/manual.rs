@@ -99,7 +99,8 @@ async fn long_labels_push_no_alert_out_of_a_recipe() {
     let alert = notification.alerts[0].clone();
     notification.alerts = vec![alert; 10];
     for (number, alert) in notification.alerts.iter_mut().enumerate() {
-        alert.labels = Labels::from_pairs([("id", "x".repeat(3000)), ("instance", format!("host-{number:02}"))]);
+        let host = format!("host-{number:02}");
+        alert.labels = Labels::from_pairs([("id", "x".repeat(3000)), ("instance", host), ("pod", "exporter".into())]);
     }
 
     for name in ["ntfy", "googlechat-webhook", "dingtalk-webhook", "feishu-webhook", "wecom-webhook"] {
