@@ -244,6 +244,7 @@ async fn a_retry_or_a_full_mailbox_ends_the_offers_unless_the_mail_cannot_wait()
         ("450 4.2.0 Greylisted", true, false, 1),
         ("451 <full@example.org>: Please try again later", false, false, 3),
         ("450 4.2.1 Greylisted", false, false, 3),
+        ("450 4.1.1 <full@example.org>: unverified address: Address verification in progress", false, false, 3),
         ("450 4.1.1 <full@example.org>: User unknown", false, false, 1),
         ("452 4.2.2 Mailbox full", false, false, 1),
         ("452 4.2.2 Mailbox full", true, true, 3),
@@ -278,6 +279,11 @@ async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throt
         ("452 Temporarily over-quota", Progress::Deferred),
         ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred),
         ("451 Temporary failure [4.2.2]", Progress::Deferred),
+        ("450 4.1.1 unverified address: Address verification in progress", Progress::Throttled),
+        (
+            "450 4.1.1 unverified address: connect to mx.example.org[192.0.2.1]:25: Connection refused",
+            Progress::Deferred,
+        ),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {
