@@ -270,10 +270,11 @@ impl<'a> Dedup<'a> {
         // on a single node. An alert from 20 that the message lacked is still due: the peer did not have the alert, or
         // was delaying its resolution.
         let is_later = |change: Time| made_at.is_some_and(|at| change > at);
-        // An alert that the flush wanted to send stays due, also if it has resolved and fired again since.
+        // A message may have left out an alert because of a mute. If the flush wanted to send that alert, it is due
+        // when the mute ends, also if it has resolved and fired again since.
         let is_later_firing = |snapshot: &AlertSnapshot| {
             is_later(snapshot.accepted_at)
-                && !self.undelivered.is_some_and(|undelivered| undelivered.has(snapshot.hash, self.entry))
+                && !self.undelivered.is_some_and(|undelivered| undelivered.has_resumed(snapshot.hash, self.entry))
         };
 
         // Example: two sites with different configurations have the same group key, and each site's message lacks the

@@ -54,6 +54,8 @@ enum RetryState {
     /// The retries are paused, because the alert was silenced or inhibited when it was last evaluated. If they resume,
     /// they end at this instant.
     Suspended(Instant),
+    /// The alert's mute has ended, and it is retried again until this instant.
+    Resumed(Instant),
     /// This node has stopped retrying the alert. The peers have until this instant to deliver it. After that, the alert
     /// counts as never delivered.
     LostFrom(Instant),
@@ -66,7 +68,7 @@ fn logged(entry: Option<&LogEntry>, alert: AlertHash) -> i64 {
 impl Firing {
     fn retried_until(&self) -> Option<Instant> {
         match *self.retry_state {
-            RetryState::RetriedUntil(until) | RetryState::Suspended(until) => Some(until),
+            RetryState::RetriedUntil(until) | RetryState::Suspended(until) | RetryState::Resumed(until) => Some(until),
             RetryState::LostFrom(_) => None,
         }
     }
@@ -111,6 +113,14 @@ impl UndeliveredFirings {
         if firing.is_undelivered(entry) { firing.retried_until() } else { None }
     }
 
+    /// Whether `alert` is still undelivered, and its retries have resumed after a mute.
+    #[must_use]
+    pub fn has_resumed(&self, alert: AlertHash, entry: Option<&LogEntry>) -> bool {
+        let Some(index) = self.index_of(alert) else { return false };
+        let firing = &self.firings[index];
+        matches!(*firing.retry_state, RetryState::Resumed(_)) && firing.is_undelivered(entry)
+    }
+
     fn index_of(&self, alert: AlertHash) -> Option<usize> {
         self.firings.binary_search_by_key(&alert, |firing| firing.alert).ok()
     }
@@ -118,7 +128,7 @@ impl UndeliveredFirings {
     /// Suspends the retries of `alert`, because it is silenced or inhibited.
     pub fn suspend(&mut self, alert: AlertHash) {
         if let Some(index) = self.index_of(alert)
-            && let RetryState::RetriedUntil(until) = *self.firings[index].retry_state
+            && let RetryState::RetriedUntil(until) | RetryState::Resumed(until) = *self.firings[index].retry_state
         {
             self.firings[index].retry_state = Arc::new(RetryState::Suspended(until));
         }
@@ -137,7 +147,7 @@ impl UndeliveredFirings {
                 if snapshot.phase.is_over() {
                     over.push(snapshot.hash);
                 } else {
-                    self.firings[index].retry_state = Arc::new(RetryState::RetriedUntil(until));
+                    self.firings[index].retry_state = Arc::new(RetryState::Resumed(until));
                 }
             }
         }

@@ -477,6 +477,26 @@ fn after_a_peer_has_sent_for_a_flush_only_older_alerts_that_it_lacked_are_due() 
 }
 
 #[test]
+fn an_alert_that_began_after_a_peers_flush_waits_unless_its_retries_have_resumed_after_a_mute() {
+    let known = snapshot(1, None);
+    let later = AlertSnapshot { accepted_at: at(32), ..snapshot(2, None) };
+    let settings = DedupSettings { group_interval: Duration::from_secs(300), ..settings(true) };
+    let open = history(&[(30, &[known])]);
+    let reason = |undelivered: &UndeliveredFirings| {
+        Dedup::new(Some(&open), Some(undelivered), at(50)).reason(&[known, later], settings, flush(40), None)
+    };
+
+    // This node flushed at 40, while the peer's request was still in flight.
+    let mut undelivered = UndeliveredFirings::default();
+    undelivered.add([later.hash].into_iter(), None, tokio::time::Instant::now() + WAIT);
+    assert_eq!(reason(&undelivered), None);
+
+    undelivered.suspend(later.hash);
+    undelivered.follow_mutes(&[later]);
+    assert_eq!(reason(&undelivered), Some(Reason::NewAlertsAdded));
+}
+
+#[test]
 fn a_flush_just_before_a_peers_next_flush_counts_as_the_next_flush() {
     let a = snapshot(1, None);
     let settings = DedupSettings { group_interval: Duration::from_secs(300), ..settings(true) };
