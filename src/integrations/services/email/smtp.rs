@@ -78,9 +78,8 @@ enum Cause {
     TooLarge(usize),
 }
 
-/// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit, a temporary fault, or Postfix's
-/// unfinished check of the address. The code is not enough to tell, because it also stands for lasting faults, such as
-/// `4.7.1` for a denied relay.
+/// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit or a temporary fault. The code is
+/// not enough to tell, because it also stands for lasting faults, such as `4.7.1` for a denied relay.
 fn is_transient(reply: &str) -> bool {
     const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
@@ -89,8 +88,7 @@ fn is_transient(reply: &str) -> bool {
     let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
     let is_temporary = reply.contains("temporar") && !blames_mailbox(&reply);
     let is_limit = WORDS.iter().any(|word| reply.contains(word));
-    let is_being_verified = reply.contains("verification in progress");
-    is_transient_policy || is_being_verified || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
+    is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
 }
 
 /// Whether the text of `reply` says that the mailbox is unknown, disabled or full, by its code (RFC 3463) or in words.
@@ -99,6 +97,11 @@ fn blames_mailbox(reply: &str) -> bool {
     const CODES: [&str; 3] = ["4.1.1", "4.2.1", "4.2.2"];
     const WORDS: [&str; 6] = ["full", "quota", "overquota", "storage", "disabled", "suspended"];
     let reply = reply.to_ascii_lowercase();
+
+    // Postfix answers 4.1.1 also while it is still checking the address.
+    if reply.contains("verification in progress") {
+        return false;
+    }
 
     let outside_addresses = reply.split_whitespace().filter(|part| !part.contains('@'));
     let words = outside_addresses.flat_map(|part| part.split(|char: char| !char.is_alphanumeric() && char != '.'));

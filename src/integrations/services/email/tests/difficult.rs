@@ -279,11 +279,7 @@ async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throt
         ("452 Temporarily over-quota", Progress::Deferred),
         ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred),
         ("451 Temporary failure [4.2.2]", Progress::Deferred),
-        ("450 4.1.1 unverified address: Address verification in progress", Progress::Throttled),
-        (
-            "450 4.1.1 unverified address: connect to mx.example.org[192.0.2.1]:25: Connection refused",
-            Progress::Deferred,
-        ),
+        ("450 4.1.1 unverified address: Address verification in progress", Progress::Deferred),
         ("452 4.5.3 Too many recipients", Progress::Deferred),
         ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
     ] {
