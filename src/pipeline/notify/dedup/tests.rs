@@ -488,7 +488,8 @@ fn an_alert_that_began_after_a_peers_flush_waits_unless_its_retries_have_resumed
 
     // This node flushed at 40, while the peer's request was still in flight.
     let mut undelivered = UndeliveredFirings::default();
-    undelivered.add([later.hash].into_iter(), None, tokio::time::Instant::now() + WAIT);
+    let flushed = crate::base::clock::Clock::system().monotonic();
+    undelivered.add([later.hash].into_iter(), None, flushed + WAIT);
     assert_eq!(reason(&undelivered), None);
 
     undelivered.suspend(later.hash);
