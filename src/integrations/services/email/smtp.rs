@@ -98,11 +98,6 @@ fn blames_mailbox(reply: &str) -> bool {
     const WORDS: [&str; 6] = ["full", "quota", "overquota", "storage", "disabled", "suspended"];
     let reply = reply.to_ascii_lowercase();
 
-    // Postfix answers 4.1.1 also while it is still checking the address.
-    if reply.contains("verification in progress") {
-        return false;
-    }
-
     let outside_addresses = reply.split_whitespace().filter(|part| !part.contains('@'));
     let words = outside_addresses.flat_map(|part| part.split(|char: char| !char.is_alphanumeric() && char != '.'));
     words.map(|word| word.trim_end_matches('.')).any(|word| CODES.contains(&word) || WORDS.contains(&word))

@@ -244,7 +244,7 @@ async fn a_retry_or_a_full_mailbox_ends_the_offers_unless_the_mail_cannot_wait()
         ("450 4.2.0 Greylisted", true, false, 1),
         ("451 <full@example.org>: Please try again later", false, false, 3),
         ("450 4.2.1 Greylisted", false, false, 3),
-        ("450 4.1.1 <full@example.org>: unverified address: Address verification in progress", false, false, 3),
+        ("450 4.1.1 <full@example.org>: unverified address: Address verification in progress", false, false, 1),
         ("450 4.1.1 <full@example.org>: User unknown", false, false, 1),
         ("452 4.2.2 Mailbox full", false, false, 1),
         ("452 4.2.2 Mailbox full", true, true, 3),
