@@ -16,7 +16,7 @@ def report(changes: dict[str, dict[str, int]], apart: bool = False) -> subproces
     """Judges the documented results, with other counts for some runs. With `apart`, no two have run side by side."""
     rows = re.findall(r"^\| `(.+?)` \| .+ \| (\d.*) \| (?:(\d.*)|not run) \|$", (SUITE / "README.md").read_text(), re.MULTILINE)
     # A scenario without a documented result has no faults, and its control has not run.
-    rows += [(name, "0") for name in {"steady", *BOUNDS} - {row[0] for row in rows}]
+    rows += [(name, "0") for name in {"steady", "dns-delete", *BOUNDS} - {row[0] for row in rows}]
     faults = {f"{scenario}.{program}": {kind: int(count) for count, kind in re.findall(r"(\d+) ([a-z ]+)", cell)}
               for scenario, *cells in rows for program, cell in zip(("carillon", "alertmanager"), cells) if cell}
     with tempfile.TemporaryDirectory() as out:
@@ -63,7 +63,8 @@ class ExitStatus(unittest.TestCase):
 
     def test_the_control_sets_the_limit_of_one_kind_in_one_scenario(self) -> None:
         self.assert_fails({"busy.carillon": {"late": 6}, "busy.alertmanager": {"late": 9}}, "busy: 6 late, allowed 5")
-        self.assert_fails({"dns-delete.carillon": {"duplicate": 1}}, "dns-delete: 1 duplicate, allowed 0")
+        counts = {"dns-delete.carillon": {"duplicate": 1}, "dns-delete.alertmanager": {"duplicate": 42}}
+        self.assert_fails(counts, "dns-delete: 1 duplicate, allowed 0")
 
 
 if __name__ == "__main__":
