@@ -105,8 +105,9 @@ pub struct Notification {
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// Whether a mail server has temporarily rejected (4xx) a recipient in one of this node's earlier attempts.
-    pub was_deferred: bool,
+    /// Whether a mail's attempt offers the remaining recipients even after the server has temporarily rejected (4xx)
+    /// one. Greylisting counts from an address's first offer, so this lets their delays run side by side.
+    pub offers_all: bool,
     /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it temporarily
     /// rejects (4xx). It is set once the rejections have lasted long, or when little time for retries is left.
     pub cannot_wait: bool,

@@ -58,7 +58,7 @@ fn notification() -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        was_deferred: false,
+        offers_all: false,
         cannot_wait: false,
         body_sent: Default::default(),
         memory_budget: usize::MAX,

@@ -34,6 +34,8 @@ pub(crate) struct Attempt {
     pub follows_unanswered: bool,
     /// Until when a mail is retried for a recipient that the server defers; `None` if no recipient was deferred.
     pub deferred_until: Option<Instant>,
+    /// Whether a mail's attempt offers the remaining recipients even after the server has deferred one.
+    pub offers_all: bool,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
     /// The timeout for the request to the receiver, which earlier timeouts on this node may have lengthened. The wait

@@ -110,6 +110,7 @@ impl Job {
             failures: failures.count(),
             follows_unanswered: delivery.is_unanswered(),
             deferred_until: delivery.deferred_until(),
+            offers_all: delivery.offers_all(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             send_deadline: delivery.send_deadline(),

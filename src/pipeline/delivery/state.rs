@@ -43,6 +43,16 @@ pub(crate) struct Delivery {
     deferred_since: Option<Instant>,
     /// Whether a mail server has said that its deferral is temporary, as with greylisting.
     was_throttled: bool,
+    full_offer: FullOffer,
+}
+
+/// Where a mail stands with its one attempt that offers all recipients despite a deferral. That attempt comes only
+/// after [`RECIPIENT_WAIT`], so that a short deferral uses no more of a server's limit of offers than in Alertmanager.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FullOffer {
+    NotYet,
+    Next,
+    Done,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,6 +150,7 @@ impl Delivery {
             was_muted: false,
             deferred_since: None,
             was_throttled: false,
+            full_offer: FullOffer::NotYet,
         }
     }
 
@@ -166,6 +177,10 @@ impl Delivery {
     pub fn deferred_until(&self) -> Option<Instant> {
         let wait = if self.was_throttled { THROTTLED_RECIPIENT_WAIT } else { RECIPIENT_WAIT };
         Some(self.deferred_since? + wait)
+    }
+
+    pub fn offers_all(&self) -> bool {
+        self.full_offer == FullOffer::Next
     }
 
     pub fn is_unanswered(&self) -> bool {
@@ -206,7 +221,7 @@ impl Delivery {
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
                 self.was_throttled |= failure.error.progress == Progress::Throttled;
                 if matches!(failure.error.progress, Progress::Deferred | Progress::Throttled) {
-                    self.deferred_since.get_or_insert(now);
+                    self.note_deferral(now);
                 }
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
@@ -216,6 +231,18 @@ impl Delivery {
         }
 
         self.react(event, now)
+    }
+
+    /// Records that a mail server has deferred a recipient at `now`. The backoff has to be set already.
+    fn note_deferral(&mut self, now: Instant) {
+        let short_wait_ends = *self.deferred_since.get_or_insert(now) + RECIPIENT_WAIT;
+        let is_retried_later = self.failures.retry_at.is_some_and(|at| at >= short_wait_ends);
+
+        self.full_offer = match self.full_offer {
+            FullOffer::NotYet if self.was_throttled && is_retried_later => FullOffer::Next,
+            FullOffer::NotYet => FullOffer::NotYet,
+            FullOffer::Next | FullOffer::Done => FullOffer::Done,
+        };
     }
 
     /// Returns the action that `event` calls for in the current [`Stage`], such as cancelling the request or setting a

@@ -500,9 +500,8 @@ impl<'a> Session<'a> {
     /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, and is left out only when the mail cannot
     /// wait for another retry.
     ///
-    /// The first attempt offers every address, because greylisting counts from an address's first offer. But some
-    /// servers limit the rate of RCPT commands. So a retry stops at its first deferral, and so does an attempt whose
-    /// first deferral blames the mailbox.
+    /// Some servers limit the rate of RCPT commands. So an attempt stops at its first deferral, as Alertmanager's does,
+    /// unless [`Notification::offers_all`] is set.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
@@ -516,21 +515,19 @@ impl<'a> Session<'a> {
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
                 // With 421 the server closes the connection, whatever the address is.
-                Cause::Reply { code: code @ 400..500, ref text } if code != 421 && message.to.len() > 1 => {
+                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
                     if !notification.cannot_wait {
-                        let is_lasting = blames_mailbox(text) && !is_transient(text);
-                        let is_last_offer = notification.was_deferred || (first_deferral.is_none() && is_lasting);
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
                         first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
-                        if is_last_offer {
-                            break;
+                        if notification.offers_all {
+                            continue;
                         }
-                        continue;
+                        break;
                     }
                     "deferred"
                 }
-                // Some servers end the session after many deferrals. The first deferral is still reported, so that the
-                // mail's wait for its deferred recipients starts.
+                // Some servers end the session after many deferrals. The first deferral is still reported, because it
+                // is the cause.
                 _ => return Err(first_deferral.unwrap_or_else(|| Failure::new(STEP, cause))),
             };
             left_out.push((to, verdict, Failure::new(STEP, cause)));

@@ -58,6 +58,7 @@ pub struct Received {
     pub resolved: Vec<String>,
     pub accepted: bool,
     pub is_new_incident: bool,
+    pub offers_all: bool,
     pub alerts: Vec<Alert>,
     pub known: Vec<bool>,
 }
@@ -143,6 +144,7 @@ impl Notifier for Hook {
             resolved: names(true),
             accepted: false,
             is_new_incident: n.is_new_incident,
+            offers_all: n.offers_all,
             alerts: n.alerts.clone(),
             known: n.known.clone(),
         };

@@ -221,14 +221,14 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
 }
 
 #[tokio::test]
-async fn every_address_is_offered_before_a_deferral_ends_the_attempt() {
+async fn an_attempt_that_offers_all_addresses_reports_its_first_deferral() {
     for last_reply in ["450 4.2.0 Greylisted", "250 ok", "550 unknown", "421 too many errors"] {
         let acts = vec![("RCPT TO:<cy@", say(last_reply)), ("RCPT", say("450 4.2.0 Greylisted"))];
         let server = Server::start(Script { acts, ..Script::default() }).await;
         let to = "ann@example.org, bob@example.org, cy@example.org".into();
         let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
 
-        let error = email(config).notify(&notification("api")).await.unwrap_err();
+        let error = email(config).notify(&Notification { offers_all: true, ..notification("api") }).await.unwrap_err();
 
         assert_eq!(error.message, "ann@example.org is deferred: send RCPT command: 450 4.2.0 Greylisted");
         assert_eq!(error.progress, Progress::Throttled);
@@ -239,21 +239,21 @@ async fn every_address_is_offered_before_a_deferral_ends_the_attempt() {
 }
 
 #[tokio::test]
-async fn a_retry_or_a_full_mailbox_ends_the_offers_unless_the_mail_cannot_wait() {
-    for (reply, was_deferred, cannot_wait, offers) in [
-        ("450 4.2.0 Greylisted", true, false, 1),
-        ("451 <full@example.org>: Please try again later", false, false, 3),
-        ("450 4.2.1 Greylisted", false, false, 3),
+async fn a_deferral_ends_the_offers_unless_all_are_asked_for_or_the_mail_cannot_wait() {
+    for (reply, offers_all, cannot_wait, offers) in [
+        ("450 4.2.0 Greylisted", false, false, 1),
+        ("450 4.2.0 Greylisted", true, false, 3),
+        ("451 <full@example.org>: Please try again later", false, false, 1),
         ("450 4.1.1 <full@example.org>: unverified address: Address verification in progress", false, false, 1),
         ("450 4.1.1 <full@example.org>: User unknown", false, false, 1),
         ("452 4.2.2 Mailbox full", false, false, 1),
-        ("452 4.2.2 Mailbox full", true, true, 3),
+        ("452 4.2.2 Mailbox full", false, true, 3),
     ] {
         let acts = vec![("RCPT TO:<full@", say(reply))];
         let server = Server::start(Script { acts, ..Script::default() }).await;
         let to = "full@example.org, ann@example.org, bob@example.org".into();
         let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-        let retry = Notification { was_deferred, cannot_wait, ..notification("api") };
+        let retry = Notification { offers_all, cannot_wait, ..notification("api") };
 
         assert_eq!(email(config).notify(&retry).await.is_ok(), cannot_wait);
         assert_eq!(server.received().iter().filter(|line| line.starts_with("RCPT")).count(), offers);
