@@ -105,16 +105,24 @@ pub struct Notification {
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// Whether a mail's attempt offers the remaining recipients even after the server has temporarily rejected (4xx)
-    /// one. Greylisting counts from an address's first offer, so this lets their delays run side by side.
-    pub offers_all: bool,
-    /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it temporarily
-    /// rejects (4xx). It is set once the rejections have lasted long, or when little time for retries is left.
+    /// The recipient that a mail server has deferred (4xx) in earlier attempts; `None` if it has deferred none.
+    pub awaited_recipient: Option<AwaitedRecipient>,
+    /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it defers,
+    /// because little time for retries is left.
     pub cannot_wait: bool,
     /// The value of `--alerts.max-memory`, from which the maximum size of a mail or other rendered text is derived.
     pub memory_budget: usize,
     pub body_sent: BodySent,
     pub degradations: Degradations,
+}
+
+/// The deferred recipient for which a mail is being retried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwaitedRecipient {
+    /// The recipient's index in the mail's list of recipients.
+    pub index: usize,
+    /// Whether the wait for the recipient has run out.
+    pub is_overdue: bool,
 }
 
 /// Which texts a message is sent with: the configured ones, or one of two plainer fallbacks. If a service refuses the
@@ -265,6 +273,12 @@ impl BodySent {
 }
 
 impl Notification {
+    /// Whether the mail goes to the accepted recipients only, if `index` is the first one that the server defers. A
+    /// recipient after the awaited one gets a wait of its own, because its deferral may have only just begun.
+    pub fn gives_up_on(&self, index: usize) -> bool {
+        self.cannot_wait || self.awaited_recipient.is_some_and(|awaited| awaited.is_overdue && index <= awaited.index)
+    }
+
     /// Returns the alerts with their fingerprints, computing those that are not cached.
     pub fn fingerprinted(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
         self.alerts.iter().enumerate().map(|(index, alert)| {
@@ -435,11 +449,11 @@ pub enum Progress {
     NotSent,
     /// A mail server rejected the password. Many further attempts could lock the account.
     LoginRefused,
-    /// A mail server deferred one of several recipients with a 4xx reply.
-    Deferred,
-    /// A mail server deferred one of several recipients with a 4xx reply that names a passing cause: greylisting, a
-    /// rate limit or a temporary fault.
-    Throttled,
+    /// A mail server deferred one of several recipients with a 4xx reply. The value is that recipient's index.
+    Deferred(usize),
+    /// Like [`Progress::Deferred`], but the reply names a passing cause: greylisting, a rate limit or a temporary
+    /// fault.
+    Throttled(usize),
     /// The receiver rejected the message.
     Refused,
     /// The receiver may have accepted the message: the connection timed out or broke after the message was written.

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
+use super::deferral::Deferral;
 use crate::{
     base::clock::Time,
     integrations::Cut,
@@ -32,10 +33,8 @@ pub(crate) struct Attempt {
     pub failures: u32,
     /// Whether the previous request got no answer.
     pub follows_unanswered: bool,
-    /// Until when a mail is retried for a recipient that the server defers; `None` if no recipient was deferred.
-    pub deferred_until: Option<Instant>,
-    /// Whether a mail's attempt offers the remaining recipients even after the server has deferred one.
-    pub offers_all: bool,
+    /// The wait for a recipient that a mail server defers; `None` if no recipient was deferred.
+    pub deferral: Option<Deferral>,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
     /// The timeout for the request to the receiver, which earlier timeouts on this node may have lengthened. The wait

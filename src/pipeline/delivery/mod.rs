@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `attempt` | the data of one attempt, and its outcome |
 //! | `state` | the state machine of one delivery |
+//! | `deferral` | how long a mail waits for a deferred recipient |
 //! | `episodes`, `refusals` | record failures for the metrics and the web pages |
 //! | `failed_first_attempts` | records failures for the `NotificationUndelivered` alert |
 //! | `queue` | schedules the attempts of all deliveries |
@@ -14,6 +15,7 @@
 //! | `send` | the send stage: calls the integration |
 
 pub(super) mod attempt;
+mod deferral;
 mod episodes;
 pub(super) mod failed_first_attempts;
 pub(super) mod pending;

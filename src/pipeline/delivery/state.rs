@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::attempt::{CutOff, Failure};
+use super::{
+    attempt::{CutOff, Failure},
+    deferral::Deferral,
+};
 use crate::{
     base::{
         clock::{Time, delta},
-        durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RECIPIENT_WAIT, RETRY_PAUSE, THROTTLED_RECIPIENT_WAIT},
+        durations::{CLOCK_DRIFT, CUT_OFF_AFTER_MIN, RETRY_PAUSE},
     },
     pipeline::notify::{
         Progress,
@@ -39,20 +42,8 @@ pub(crate) struct Delivery {
     is_unanswered: bool,
     /// Whether a silence or an inhibition has paused the notification's retries since its last failure.
     was_muted: bool,
-    /// When a mail server first deferred a recipient; `None` if none has.
-    deferred_since: Option<Instant>,
-    /// Whether a mail server has said that its deferral is temporary, as with greylisting.
-    was_throttled: bool,
-    full_offer: FullOffer,
-}
-
-/// Where a mail stands with its one attempt that offers all recipients despite a deferral. That attempt comes only
-/// after [`RECIPIENT_WAIT`], so that a short deferral uses no more of a server's limit of offers than in Alertmanager.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum FullOffer {
-    NotYet,
-    Next,
-    Done,
+    /// The wait for a recipient that a mail server defers; `None` if it has deferred none.
+    deferral: Option<Deferral>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,9 +139,7 @@ impl Delivery {
             earliest_retry: None,
             is_unanswered: false,
             was_muted: false,
-            deferred_since: None,
-            was_throttled: false,
-            full_offer: FullOffer::NotYet,
+            deferral: None,
         }
     }
 
@@ -174,13 +163,8 @@ impl Delivery {
         self.delay
     }
 
-    pub fn deferred_until(&self) -> Option<Instant> {
-        let wait = if self.was_throttled { THROTTLED_RECIPIENT_WAIT } else { RECIPIENT_WAIT };
-        Some(self.deferred_since? + wait)
-    }
-
-    pub fn offers_all(&self) -> bool {
-        self.full_offer == FullOffer::Next
+    pub fn deferral(&self) -> Option<Deferral> {
+        self.deferral
     }
 
     pub fn is_unanswered(&self) -> bool {
@@ -219,10 +203,7 @@ impl Delivery {
                 self.failures.add(&failure.error, now, peer_failures, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
-                self.was_throttled |= failure.error.progress == Progress::Throttled;
-                if matches!(failure.error.progress, Progress::Deferred | Progress::Throttled) {
-                    self.note_deferral(now);
-                }
+                self.deferral = Deferral::after(self.deferral, failure.error.progress, now);
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }
@@ -231,18 +212,6 @@ impl Delivery {
         }
 
         self.react(event, now)
-    }
-
-    /// Records that a mail server has deferred a recipient at `now`. The backoff has to be set already.
-    fn note_deferral(&mut self, now: Instant) {
-        let short_wait_ends = *self.deferred_since.get_or_insert(now) + RECIPIENT_WAIT;
-        let is_retried_later = self.failures.retry_at.is_some_and(|at| at >= short_wait_ends);
-
-        self.full_offer = match self.full_offer {
-            FullOffer::NotYet if self.was_throttled && is_retried_later => FullOffer::Next,
-            FullOffer::NotYet => FullOffer::NotYet,
-            FullOffer::Next | FullOffer::Done => FullOffer::Done,
-        };
     }
 
     /// Returns the action that `event` calls for in the current [`Stage`], such as cancelling the request or setting a

@@ -63,7 +63,7 @@ impl AttemptRunner {
         };
 
         // The send stage.
-        content.notification.offers_all = attempt.offers_all;
+        content.notification.awaited_recipient = self.sender.awaited_recipient(attempt);
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,

@@ -5,6 +5,7 @@
 
 mod address;
 mod auth;
+mod deferrals;
 mod encode;
 mod message;
 mod replies;

@@ -21,7 +21,9 @@ use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     EmailConfig,
+    address::Address,
     auth::{AuthError, Mechanism},
+    deferrals::{is_transient, names_limit},
     message::Message,
     replies,
     wire::Transport,
@@ -57,7 +59,8 @@ pub(super) struct Failure {
     /// Whether the mail's content, or part of it, had been written to the server when the failure occurred.
     sent: bool,
     is_refused_password: bool,
-    is_deferred_address: bool,
+    /// The index of the recipient whose deferral is the cause; `None` if the failure has another cause.
+    deferred_index: Option<usize>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -78,41 +81,9 @@ enum Cause {
     TooLarge(usize),
 }
 
-/// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit or a temporary fault. The code is
-/// not enough to tell, because it also stands for lasting faults, such as `4.7.1` for a denied relay.
-fn is_transient(reply: &str) -> bool {
-    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
-    let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
-
-    // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
-    let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
-    let is_temporary = reply.contains("temporar") && !blames_mailbox(&reply);
-    let is_limit = WORDS.iter().any(|word| reply.contains(word));
-    is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
-}
-
-/// Whether the text of `reply` says that the mailbox is unknown, disabled or full, by its code (RFC 3463) or in words.
-/// That lasts until somebody acts, even if the reply calls it temporary.
-fn blames_mailbox(reply: &str) -> bool {
-    const CODES: [&str; 3] = ["4.1.1", "4.2.1", "4.2.2"];
-    const WORDS: [&str; 6] = ["full", "quota", "overquota", "storage", "disabled", "suspended"];
-    let reply = reply.to_ascii_lowercase();
-
-    let outside_addresses = reply.split_whitespace().filter(|part| !part.contains('@'));
-    let words = outside_addresses.flat_map(|part| part.split(|char: char| !char.is_alphanumeric() && char != '.'));
-    words.map(|word| word.trim_end_matches('.')).any(|word| CODES.contains(&word) || WORDS.contains(&word))
-}
-
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
-        Failure {
-            step: step.into(),
-            cause,
-            retry: true,
-            sent: false,
-            is_refused_password: false,
-            is_deferred_address: false,
-        }
+        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false, deferred_index: None }
     }
 
     /// Returns a failure that is not retried, because a retry would fail in the same way.
@@ -121,11 +92,11 @@ impl Failure {
     }
 
     fn progress(&self) -> Progress {
-        match self.cause {
+        match (&self.cause, self.deferred_index) {
             _ if self.is_refused_password => Progress::LoginRefused,
-            Cause::Reply { ref text, .. } if self.is_deferred_address && is_transient(text) => Progress::Throttled,
-            _ if self.is_deferred_address => Progress::Deferred,
-            Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
+            (Cause::Reply { text, .. }, Some(index)) if is_transient(text) => Progress::Throttled(index),
+            (_, Some(index)) => Progress::Deferred(index),
+            (Cause::Reply { .. } | Cause::TooLarge(_), None) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
             _ => Progress::NotSent,
         }
@@ -193,6 +164,16 @@ impl Cause {
     fn reply(code: u16, text: &str) -> Self {
         let (code, text) = replies::as_sent(code, text);
         Cause::Reply { code, text }
+    }
+
+    /// Whether this reply to RCPT defers the recipient. With 421 the server closes the connection, whatever the
+    /// recipient is.
+    fn is_deferral(&self) -> bool {
+        matches!(self, Cause::Reply { code: code @ 400..500, .. } if *code != 421)
+    }
+
+    fn is_limit(&self) -> bool {
+        matches!(self, Cause::Reply { text, .. } if names_limit(text))
     }
 
     /// Builds the cause for a connection `error`. Rust's suffix `(os error N)` is removed, since it adds nothing.
@@ -497,45 +478,38 @@ impl<'a> Session<'a> {
     }
 
     /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a permanently refused
-    /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, and is left out only when the mail cannot
-    /// wait for another retry.
-    ///
-    /// Some servers limit the rate of RCPT commands. So an attempt stops at its first deferral, as Alertmanager's does,
-    /// unless [`Notification::offers_all`] is set.
+    /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, as in Alertmanager, and is left out only
+    /// when the mail gives up waiting.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
         let mut left_out = Vec::new();
-        let mut first_deferral = None;
-        for to in &message.to {
-            let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
-            let Err(cause) = positive(reply) else { continue };
+        let mut gives_up = false;
+        for (index, to) in message.to.iter().enumerate() {
+            let Err(cause) = self.offer(to, utf8).await else { continue };
 
             let to = to.for_smtp(true);
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
-                // With 421 the server closes the connection, whatever the address is.
-                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
-                    if !notification.cannot_wait {
-                        let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
-                        first_deferral.get_or_insert(Failure { is_deferred_address: true, ..failure });
-                        if notification.offers_all {
-                            continue;
-                        }
-                        break;
-                    }
-                    "deferred"
-                }
-                // Some servers end the session after many deferrals. The first deferral is still reported, because it
-                // is the cause.
-                _ => return Err(first_deferral.unwrap_or_else(|| Failure::new(STEP, cause))),
+                _ if cause.is_deferral() && message.to.len() > 1 => "deferred",
+                _ => return Err(Failure::new(STEP, cause)),
             };
+
+            if cause.is_deferral() {
+                gives_up = gives_up || notification.gives_up_on(index);
+                if !gives_up {
+                    let has_advanced = notification.awaited_recipient.is_some_and(|awaited| index > awaited.index);
+                    if has_advanced && !cause.is_limit() {
+                        self.start_delays(&message.to[index + 1..], utf8).await;
+                    }
+
+                    let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
+                    return Err(Failure { deferred_index: Some(index), ..failure });
+                }
+            }
             left_out.push((to, verdict, Failure::new(STEP, cause)));
         }
 
-        if let Some(failure) = first_deferral {
-            return Err(failure);
-        }
         if left_out.len() == message.to.len()
             && let Some((_, _, failure)) = left_out.pop()
         {
@@ -548,6 +522,24 @@ impl<'a> Session<'a> {
             message.degradations.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
         }
         Ok(())
+    }
+
+    /// Offers `recipients` to a server that has accepted one deferred recipient and now defers a later one. Such a
+    /// server counts each delay from the recipient's first offer, so the delays would otherwise add up.
+    ///
+    /// Some servers limit the number of offers. So this ends at the first recipient that is not deferred: each offer
+    /// before it saves the retries that Alertmanager spends on that recipient.
+    async fn start_delays(&mut self, recipients: &[Address], utf8: bool) {
+        for to in recipients {
+            let reply = self.offer(to, utf8).await;
+            if !reply.is_err_and(|cause| cause.is_deferral() && !cause.is_limit()) {
+                break;
+            }
+        }
+    }
+
+    async fn offer(&mut self, to: &Address, utf8: bool) -> Result<Response, Cause> {
+        positive(self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await)
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {

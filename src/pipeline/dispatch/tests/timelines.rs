@@ -643,21 +643,6 @@ async fn a_deferred_address_gets_its_minute_after_an_outage_and_after_the_end_of
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_greylisted_mail_offers_all_addresses_once_after_a_minute() {
-    for (answer, full_offers) in [(Answer::GreylistOne, 1), (Answer::DeferOne, 0)] {
-        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-        w.hook(0).script(vec![answer; 400]);
-        w.fire(&["a"]);
-        w.at(500.0).await;
-
-        let requests = w.hook(0).requests();
-        let times: Vec<f64> = requests.iter().filter(|request| request.offers_all).map(|request| request.at).collect();
-        assert_eq!(times.len(), full_offers, "{times:?}");
-        assert!(times.iter().all(|at| (60.0..100.0).contains(at)), "{times:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_greylisted_address_gets_ten_minutes_whatever_the_first_replies_were() {
     for other_replies in [0, 3] {
         let w = World::new(Setup::new(0.0, 300.0, 3600.0));

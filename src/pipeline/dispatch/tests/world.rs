@@ -58,7 +58,6 @@ pub struct Received {
     pub resolved: Vec<String>,
     pub accepted: bool,
     pub is_new_incident: bool,
-    pub offers_all: bool,
     pub alerts: Vec<Alert>,
     pub known: Vec<bool>,
 }
@@ -144,7 +143,6 @@ impl Notifier for Hook {
             resolved: names(true),
             accepted: false,
             is_new_incident: n.is_new_incident,
-            offers_all: n.offers_all,
             alerts: n.alerts.clone(),
             known: n.known.clone(),
         };
@@ -157,7 +155,7 @@ impl Notifier for Hook {
         };
 
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
-        let answer = if matches!(answer, Answer::DeferOne | Answer::GreylistOne) && n.cannot_wait {
+        let answer = if matches!(answer, Answer::DeferOne | Answer::GreylistOne) && n.gives_up_on(0) {
             Answer::Accept
         } else {
             answer
@@ -196,8 +194,8 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
-            Answer::GreylistOne => Err(NotifyError { progress: Progress::Throttled, ..refused(503, None) }),
-            Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred, ..refused(503, None) }),
+            Answer::GreylistOne => Err(NotifyError { progress: Progress::Throttled(0), ..refused(503, None) }),
+            Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred(0), ..refused(503, None) }),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),
         }

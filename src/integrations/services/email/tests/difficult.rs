@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    integrations::{Notification, Notifier as _, Progress, services::email::EmailConfig},
+    integrations::{AwaitedRecipient, Notification, Notifier as _, Progress, services::email::EmailConfig},
     net::{
         http_client::tests::support::{Answer, Server as TokenServer},
         settings::{http::OAuth2, values::UrlText},
@@ -214,74 +214,73 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
         let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
         assert_eq!(error, expected.err().map(|message| (message, true)));
         assert_eq!(notification.degradations.text().as_deref(), expected.ok());
-        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred), !cannot_wait);
+        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred(1)), !cannot_wait);
         let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
         assert_eq!(reaches_bob, expected.is_ok());
     }
 }
 
 #[tokio::test]
-async fn an_attempt_that_offers_all_addresses_reports_its_first_deferral() {
-    for last_reply in ["450 4.2.0 Greylisted", "250 ok", "550 unknown", "421 too many errors"] {
-        let acts = vec![("RCPT TO:<cy@", say(last_reply)), ("RCPT", say("450 4.2.0 Greylisted"))];
-        let server = Server::start(Script { acts, ..Script::default() }).await;
-        let to = "ann@example.org, bob@example.org, cy@example.org".into();
-        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
+async fn an_attempt_offers_past_its_first_deferral_only_if_it_has_got_further_or_gives_up() {
+    const GREY: &str = "450 4.2.0 Greylisted";
+    const LIMIT: &str = "450 4.7.1 too many recipients";
+    const OK: &str = "250 ok";
+    let waiting = |index| Some(AwaitedRecipient { index, is_overdue: false });
+    let overdue = |index| Some(AwaitedRecipient { index, is_overdue: true });
 
-        let error = email(config).notify(&Notification { offers_all: true, ..notification("api") }).await.unwrap_err();
-
-        assert_eq!(error.message, "ann@example.org is deferred: send RCPT command: 450 4.2.0 Greylisted");
-        assert_eq!(error.progress, Progress::Throttled);
-        let received = server.received();
-        assert_eq!(received.iter().filter(|line| line.starts_with("RCPT")).count(), 3, "{last_reply}");
-        assert!(!received.contains(&"DATA".to_owned()), "{last_reply}");
-    }
-}
-
-#[tokio::test]
-async fn a_deferral_ends_the_offers_unless_all_are_asked_for_or_the_mail_cannot_wait() {
-    for (reply, offers_all, cannot_wait, offers) in [
-        ("450 4.2.0 Greylisted", false, false, 1),
-        ("450 4.2.0 Greylisted", true, false, 3),
-        ("451 <full@example.org>: Please try again later", false, false, 1),
-        ("450 4.1.1 <full@example.org>: unverified address: Address verification in progress", false, false, 1),
-        ("450 4.1.1 <full@example.org>: User unknown", false, false, 1),
-        ("452 4.2.2 Mailbox full", false, false, 1),
-        ("452 4.2.2 Mailbox full", false, true, 3),
+    for (replies, awaited_recipient, offers, deferred) in [
+        ([GREY, GREY, GREY, GREY], None, 1, Some(0)),
+        ([OK, GREY, GREY, GREY], None, 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(1), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(2), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(0), 4, Some(1)),
+        ([OK, GREY, GREY, GREY], overdue(0), 4, Some(1)),
+        ([OK, GREY, OK, GREY], waiting(0), 3, Some(1)),
+        ([OK, GREY, "421 too many errors", GREY], waiting(0), 3, Some(1)),
+        ([OK, GREY, LIMIT, LIMIT], waiting(0), 3, Some(1)),
+        ([OK, LIMIT, LIMIT, LIMIT], waiting(0), 2, Some(1)),
+        (["550 unknown", GREY, OK, OK], overdue(0), 3, Some(1)),
+        ([OK, GREY, GREY, OK], overdue(1), 4, None),
+        ([OK, GREY, GREY, OK], overdue(2), 4, None),
     ] {
-        let acts = vec![("RCPT TO:<full@", say(reply))];
+        let stages = ["RCPT TO:<a@", "RCPT TO:<b@", "RCPT TO:<c@", "RCPT TO:<d@"];
+        let acts = stages.into_iter().zip(replies.map(say)).collect();
         let server = Server::start(Script { acts, ..Script::default() }).await;
-        let to = "full@example.org, ann@example.org, bob@example.org".into();
+        let to = "a@example.org, b@example.org, c@example.org, d@example.org".into();
         let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-        let retry = Notification { offers_all, cannot_wait, ..notification("api") };
 
-        assert_eq!(email(config).notify(&retry).await.is_ok(), cannot_wait);
-        assert_eq!(server.received().iter().filter(|line| line.starts_with("RCPT")).count(), offers);
+        let outcome = email(config).notify(&Notification { awaited_recipient, ..notification("api") }).await;
+
+        let case = format!("{replies:?} after {awaited_recipient:?}");
+        let received = server.received();
+        assert_eq!(outcome.err().map(|error| error.progress), deferred.map(Progress::Throttled), "{case}");
+        assert_eq!(received.iter().filter(|line| line.starts_with("RCPT")).count(), offers, "{case}");
+        assert_eq!(received.contains(&"DATA".to_owned()), deferred.is_none(), "{case}");
     }
 }
 
 #[tokio::test]
 async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throttled() {
     for (reply, expected) in [
-        ("450 4.2.0 Greylisted", Progress::Throttled),
-        ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled),
-        ("451 Rate limit reached", Progress::Throttled),
-        ("450 You are grey-listed", Progress::Throttled),
-        ("451 4.7.1 Try again later", Progress::Throttled),
-        ("451 Temporary local problem - please try later", Progress::Throttled),
-        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled),
-        ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
-        ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred),
-        ("452 Mailbox temporarily over quota.", Progress::Deferred),
-        ("450 4.2.1 Mailbox temporarily disabled", Progress::Deferred),
-        ("450 4.2.1 Temporarily unavailable", Progress::Deferred),
-        ("450 Account temporarily suspended", Progress::Deferred),
-        ("452 Temporarily over-quota", Progress::Deferred),
-        ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred),
-        ("451 Temporary failure [4.2.2]", Progress::Deferred),
-        ("450 4.1.1 unverified address: Address verification in progress", Progress::Deferred),
-        ("452 4.5.3 Too many recipients", Progress::Deferred),
-        ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
+        ("450 4.2.0 Greylisted", Progress::Throttled(0)),
+        ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled(0)),
+        ("451 Rate limit reached", Progress::Throttled(0)),
+        ("450 You are grey-listed", Progress::Throttled(0)),
+        ("451 4.7.1 Try again later", Progress::Throttled(0)),
+        ("451 Temporary local problem - please try later", Progress::Throttled(0)),
+        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled(0)),
+        ("452 4.2.2 Mailbox full, try again later", Progress::Deferred(0)),
+        ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred(0)),
+        ("452 Mailbox temporarily over quota.", Progress::Deferred(0)),
+        ("450 4.2.1 Mailbox temporarily disabled", Progress::Deferred(0)),
+        ("450 4.2.1 Temporarily unavailable", Progress::Deferred(0)),
+        ("450 Account temporarily suspended", Progress::Deferred(0)),
+        ("452 Temporarily over-quota", Progress::Deferred(0)),
+        ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred(0)),
+        ("451 Temporary failure [4.2.2]", Progress::Deferred(0)),
+        ("450 4.1.1 unverified address: Address verification in progress", Progress::Deferred(0)),
+        ("452 4.5.3 Too many recipients", Progress::Deferred(0)),
+        ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred(0)),
     ] {
         let server = Server::start(Script { acts: vec![("RCPT TO:<ann@", say(reply))], ..Script::default() }).await;
         let to = "ann@example.org, bob@example.org".into();
