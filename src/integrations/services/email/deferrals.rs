@@ -3,20 +3,14 @@
 /// Whether the text of `reply` indicates a transient cause: greylisting, a rate limit or a temporary fault. The code is
 /// not enough to tell, because it also stands for lasting faults, such as `4.7.1` for a denied relay.
 pub(super) fn is_transient(reply: &str) -> bool {
+    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
     let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
 
     // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
     let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
     let is_temporary = reply.contains("temporar") && !blames_mailbox(&reply);
-    let is_greylisting = reply.contains("greylist") || reply.contains("graylist");
-    is_transient_policy || ((is_temporary || is_greylisting || names_limit(&reply)) && !reply.contains(" 4.5.3"))
-}
-
-/// Whether the text of `reply` says that a limit of the server is reached.
-pub(super) fn names_limit(reply: &str) -> bool {
-    const WORDS: [&str; 5] = ["throttl", " rate", "too many", "too quickly", "too fast"];
-    let reply = format!(" {reply}").to_ascii_lowercase();
-    WORDS.iter().any(|word| reply.contains(word))
+    let is_limit = WORDS.iter().any(|word| reply.contains(word));
+    is_transient_policy || ((is_temporary || is_limit) && !reply.contains(" 4.5.3"))
 }
 
 /// Whether the text of `reply` says that the mailbox is unknown, disabled or full, by its code (RFC 3463) or in words.

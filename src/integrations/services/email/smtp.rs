@@ -21,9 +21,8 @@ use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     EmailConfig,
-    address::Address,
     auth::{AuthError, Mechanism},
-    deferrals::{is_transient, names_limit},
+    deferrals::is_transient,
     message::Message,
     replies,
     wire::Transport,
@@ -164,16 +163,6 @@ impl Cause {
     fn reply(code: u16, text: &str) -> Self {
         let (code, text) = replies::as_sent(code, text);
         Cause::Reply { code, text }
-    }
-
-    /// Whether this reply to RCPT defers the recipient. With 421 the server closes the connection, whatever the
-    /// recipient is.
-    fn is_deferral(&self) -> bool {
-        matches!(self, Cause::Reply { code: code @ 400..500, .. } if *code != 421)
-    }
-
-    fn is_limit(&self) -> bool {
-        matches!(self, Cause::Reply { text, .. } if names_limit(text))
     }
 
     /// Builds the cause for a connection `error`. Rust's suffix `(os error N)` is removed, since it adds nothing.
@@ -478,35 +467,33 @@ impl<'a> Session<'a> {
     }
 
     /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a permanently refused
-    /// one (5xx) is left out at once. A deferred one (4xx) fails the attempt, as in Alertmanager, and is left out only
-    /// when the mail gives up waiting.
+    /// one (5xx) is left out at once. A deferred one (4xx) is left out only when the mail gives up waiting.
+    ///
+    /// Until then an attempt ends at its first deferral, as Alertmanager's does. Offering the remaining recipients
+    /// would start their greylisting delays sooner, but can use up a server's limit of offers and so lose the mail.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
         let mut left_out = Vec::new();
         let mut gives_up = false;
         for (index, to) in message.to.iter().enumerate() {
-            let Err(cause) = self.offer(to, utf8).await else { continue };
+            let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
+            let Err(cause) = positive(reply) else { continue };
 
             let to = to.for_smtp(true);
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
-                _ if cause.is_deferral() && message.to.len() > 1 => "deferred",
+                // With 421 the server closes the connection, whatever the address is.
+                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
+                    gives_up = gives_up || notification.gives_up_on(index);
+                    if !gives_up {
+                        let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
+                        return Err(Failure { deferred_index: Some(index), ..failure });
+                    }
+                    "deferred"
+                }
                 _ => return Err(Failure::new(STEP, cause)),
             };
-
-            if cause.is_deferral() {
-                gives_up = gives_up || notification.gives_up_on(index);
-                if !gives_up {
-                    let has_advanced = notification.awaited_recipient.is_some_and(|awaited| index > awaited.index);
-                    if has_advanced && !cause.is_limit() {
-                        self.start_delays(&message.to[index + 1..], utf8).await;
-                    }
-
-                    let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
-                    return Err(Failure { deferred_index: Some(index), ..failure });
-                }
-            }
             left_out.push((to, verdict, Failure::new(STEP, cause)));
         }
 
@@ -522,24 +509,6 @@ impl<'a> Session<'a> {
             message.degradations.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
         }
         Ok(())
-    }
-
-    /// Offers `recipients` to a server that has accepted one deferred recipient and now defers a later one. Such a
-    /// server counts each delay from the recipient's first offer, so the delays would otherwise add up.
-    ///
-    /// Some servers limit the number of offers. So this ends at the first recipient that is not deferred: each offer
-    /// before it saves the retries that Alertmanager spends on that recipient.
-    async fn start_delays(&mut self, recipients: &[Address], utf8: bool) {
-        for to in recipients {
-            let reply = self.offer(to, utf8).await;
-            if !reply.is_err_and(|cause| cause.is_deferral() && !cause.is_limit()) {
-                break;
-            }
-        }
-    }
-
-    async fn offer(&mut self, to: &Address, utf8: bool) -> Result<Response, Cause> {
-        positive(self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await)
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {

@@ -221,9 +221,8 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
 }
 
 #[tokio::test]
-async fn an_attempt_offers_past_its_first_deferral_only_if_it_has_got_further_or_gives_up() {
+async fn an_attempt_ends_at_its_first_deferral_unless_the_wait_for_that_recipient_is_over() {
     const GREY: &str = "450 4.2.0 Greylisted";
-    const LIMIT: &str = "450 4.7.1 too many recipients";
     const OK: &str = "250 ok";
     let waiting = |index| Some(AwaitedRecipient { index, is_overdue: false });
     let overdue = |index| Some(AwaitedRecipient { index, is_overdue: true });
@@ -233,13 +232,9 @@ async fn an_attempt_offers_past_its_first_deferral_only_if_it_has_got_further_or
         ([OK, GREY, GREY, GREY], None, 2, Some(1)),
         ([OK, GREY, GREY, GREY], waiting(1), 2, Some(1)),
         ([OK, GREY, GREY, GREY], waiting(2), 2, Some(1)),
-        ([OK, GREY, GREY, GREY], waiting(0), 4, Some(1)),
-        ([OK, GREY, GREY, GREY], overdue(0), 4, Some(1)),
-        ([OK, GREY, OK, GREY], waiting(0), 3, Some(1)),
-        ([OK, GREY, "421 too many errors", GREY], waiting(0), 3, Some(1)),
-        ([OK, GREY, LIMIT, LIMIT], waiting(0), 3, Some(1)),
-        ([OK, LIMIT, LIMIT, LIMIT], waiting(0), 2, Some(1)),
-        (["550 unknown", GREY, OK, OK], overdue(0), 3, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(0), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], overdue(0), 2, Some(1)),
+        (["550 unknown", GREY, OK, OK], overdue(0), 2, Some(1)),
         ([OK, GREY, GREY, OK], overdue(1), 4, None),
         ([OK, GREY, GREY, OK], overdue(2), 4, None),
     ] {
