@@ -15,8 +15,6 @@ pub(crate) struct Deferral {
     /// When an attempt first got that far.
     since: Instant,
     until: Instant,
-    /// Whether the wait has begun again for a later recipient.
-    has_advanced: bool,
 }
 
 impl Deferral {
@@ -30,20 +28,13 @@ impl Deferral {
             _ => return earlier,
         };
 
-        let mut deferral = earlier.unwrap_or(Deferral { index, since: now, until: now, has_advanced: false });
+        let mut deferral = earlier.unwrap_or(Deferral { index, since: now, until: now });
         if index > deferral.index {
             deferral.index = index;
             deferral.since = now;
-            deferral.has_advanced = true;
         }
         deferral.until = deferral.until.max(deferral.since + wait);
         Some(deferral)
-    }
-
-    /// Whether a flush restarts the backoff, as it does in Alertmanager. A list of short deferrals gets one recipient
-    /// further with each attempt, so the longest backoff would add up for all of them.
-    pub fn restarts_back_off(self, now: Instant) -> bool {
-        self.has_advanced && now < self.until
     }
 
     pub fn recipient(self, now: Instant) -> AwaitedRecipient {

@@ -180,12 +180,7 @@ impl Delivery {
     /// Applies `event`, and returns what the caller has to do. This is the only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {
-            Event::Flushed { retry_by, .. } => {
-                self.retry_by = retry_by.or(self.retry_by);
-                if self.deferral.is_some_and(|deferral| deferral.restarts_back_off(now)) {
-                    self.failures.restart_back_off();
-                }
-            }
+            Event::Flushed { retry_by, .. } => self.retry_by = retry_by.or(self.retry_by),
             Event::Reloaded { .. } => self.failures.reset(),
             Event::ReceiverIsBack => self.failures.shorten_back_off(),
             Event::Muted => self.was_muted = true,
@@ -331,37 +326,6 @@ mod tests {
             failure.error.progress = progress;
             let action = delivery.on(Event::Retries { failure: &failure, retry_at: now + minute, send_deadline }, now);
             assert_eq!(action, Action::SleepUntil(now + pause));
-        }
-    }
-
-    #[test]
-    fn a_flush_restarts_the_back_off_only_while_a_mail_waits_for_a_later_recipient() {
-        let start = Clock::system().monotonic();
-        let minute = Duration::from_secs(60);
-        for (progress, flush_after, restarts) in [
-            (Progress::Deferred(1), 30, true),
-            (Progress::Deferred(1), 60, false),
-            (Progress::Deferred(0), 30, false),
-            (Progress::Refused, 30, false),
-        ] {
-            let mut delivery = Delivery::new(start, SendDeadline::new(start, minute));
-            let fail = |delivery: &mut Delivery, progress, now| {
-                let mut failure = Failure::new(retry::cut_off(minute), None);
-                failure.error.progress = progress;
-                let back_off = BackOff { longest: minute, nodes: 1 };
-                delivery.on(Event::Failed { failure: &failure, peer_failures: 0, back_off, random: 0.5 }, now);
-            };
-            for _ in 0..10 {
-                fail(&mut delivery, Progress::Deferred(0), start);
-            }
-            fail(&mut delivery, progress, start);
-
-            let now = start + Duration::from_secs(flush_after);
-            delivery.on(Event::Flushed { has_new_firing: false, retry_by: None, group_interval: minute }, now);
-            fail(&mut delivery, progress, now);
-
-            let wait = delivery.failures().retry_at.unwrap() - now;
-            assert_eq!(wait < Duration::from_secs(1), restarts, "{progress:?} after {flush_after} s: {wait:?}");
         }
     }
 }

@@ -147,16 +147,11 @@ impl Failures {
         self.retry_at = Some(now + RETRY_PAUSE);
     }
 
-    /// Forgets all failures, which also restarts the backoff.
+    /// Restarts the backoff from its first step.
     pub fn reset(&mut self) {
         self.count = 0;
         self.steps = 0;
         self.peer_failures = 0;
-    }
-
-    /// Lets the backoff after the next failure begin at its first step. The count of failures stays.
-    pub fn restart_back_off(&mut self) {
-        self.steps = 0;
     }
 
     /// Shortens this notification's future backoffs, because the receiver has recovered from an outage. The outage's
