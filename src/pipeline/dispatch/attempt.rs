@@ -5,6 +5,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt as _;
 
+use super::deferred_mails::DeferredMails;
 use crate::{
     base::clock::Time,
     pipeline::{
@@ -15,7 +16,7 @@ use crate::{
             send::{self, SendStage},
             wait::{Verdict, WaitStage},
         },
-        notify::Receipt,
+        notify::{Notification, Receipt},
         parts::DispatcherParts,
         report::{self, Reporter},
         stages::content::Content,
@@ -26,6 +27,7 @@ use crate::{
 pub(super) struct AttemptRunner {
     wait_stage: WaitStage,
     pub sender: SendStage,
+    pub deferred_mails: Arc<DeferredMails>,
     nflog: Arc<Nflog>,
     reporter: Arc<Reporter>,
 }
@@ -34,7 +36,8 @@ impl AttemptRunner {
     pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
         AttemptRunner {
             wait_stage: WaitStage::new(parts),
-            sender: SendStage::new(parts, deliveries),
+            sender: SendStage::new(parts, deliveries.clone()),
+            deferred_mails: Arc::new(DeferredMails::new(parts, deliveries)),
             reporter,
             nflog: parts.nflog.clone(),
         }
@@ -63,12 +66,14 @@ impl AttemptRunner {
         };
 
         // The send stage.
-        content.notification.awaited_recipient = self.sender.awaited_recipient(attempt);
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
             Err(outcome) => return outcome,
         };
+
+        let deferred_mail = (!receipt.deferred.is_empty())
+            .then(|| Notification { only_to: receipt.deferred, ..content.notification.clone() });
 
         // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not
         // wait for the disk, because a crash before the write causes a duplicate either way.
@@ -77,6 +82,10 @@ impl AttemptRunner {
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         let (entry, _) = self.nflog.record(&attempt.target.key, &record);
+
+        if let Some(mail) = deferred_mail {
+            self.deferred_mails.add(attempt.target.clone(), mail, entry.log_count);
+        }
         Outcome::Notified { entry, degradations, cut }
     }
 

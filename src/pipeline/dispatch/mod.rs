@@ -3,7 +3,8 @@
 //!
 //! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` runs one flush of a group, and `attempt` runs
 //! one attempt to deliver a due notification. `catch_up` gets the flush times from a peer after a start or a pause.
-//! `undelivered` has the queries behind the alert `NotificationUndelivered`.
+//! `deferred_mails` retries a mail for the addresses that have not got it yet. `undelivered` has the queries behind the
+//! alert `NotificationUndelivered`.
 //!
 //! A post that only refreshes an alert needs no work here, because groups share the alert's [`Entry`] with the store
 //! and read it when they flush.
@@ -14,6 +15,7 @@
 
 mod attempt;
 mod catch_up;
+mod deferred_mails;
 mod flush;
 mod runner;
 pub(super) mod undelivered;
@@ -192,7 +194,7 @@ impl Dispatcher {
 
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);
-        self.0.deliveries.reloaded(&epoch);
+        self.0.runner.reloaded(&epoch);
     }
 
     /// Drops what the router, the inhibitor and the groups remember of alerts that were removed from the store.

@@ -158,6 +158,13 @@ impl Runner {
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
+        self.attempt_runner.deferred_mails.stop();
+    }
+
+    /// Adapts the notifications in progress to the new configuration, `epoch`.
+    pub fn reloaded(&self, epoch: &Epoch) {
+        self.deliveries.reloaded(epoch);
+        self.attempt_runner.deferred_mails.reloaded(epoch);
     }
 
     fn handle(self: &Arc<Self>, timer: Timer, at: Instant, epoch: &RwLock<Epoch>) {

@@ -198,7 +198,7 @@ impl Composer {
             form: Default::default(),
             has_tried_forms: false,
             is_new_incident: false,
-            awaited_recipient: None,
+            only_to: Vec::new(),
             cannot_wait: false,
             body_sent: BodySent::default(),
             memory_budget: self.alerts.memory_max(),

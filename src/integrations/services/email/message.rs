@@ -73,7 +73,7 @@ pub(super) fn compose(
     let writer = Writer { config, inputs, data: inputs.notification.template_data(), part_bytes };
 
     let from = writer.addresses("from", &config.from)?;
-    let to = writer.addresses("to", &config.to)?;
+    let to = writer.recipients()?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
 
     let mut text = String::new();
@@ -138,6 +138,15 @@ impl Writer<'_> {
         let text = self.text(&format!("'{what}'"), template)?;
         // A template often ends with a line break.
         parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
+    }
+
+    /// Returns the recipients for the envelope.
+    fn recipients(&self) -> Result<Vec<Address>, MessageError> {
+        let only_to = &self.inputs.notification.only_to;
+        if only_to.is_empty() {
+            return self.addresses("to", &self.config.to);
+        }
+        parse_list(&only_to.join(", ")).map_err(|source| MessageError::Address { what: "to", source })
     }
 
     /// Appends the configured headers to `out`, followed by the default and generated ones.

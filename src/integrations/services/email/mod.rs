@@ -5,7 +5,6 @@
 
 mod address;
 mod auth;
-mod deferrals;
 mod encode;
 mod message;
 mod replies;
@@ -305,8 +304,7 @@ impl Email {
             return Err(self.dry_run_report(&message));
         }
 
-        self.deliver_or_shorten(message, notification).await?;
-        Ok(Receipt::default())
+        self.deliver_or_shorten(message, notification).await
     }
 
     /// Delivers `message`. While the server refuses it as too large, composes and sends a smaller one, if that is
@@ -315,9 +313,12 @@ impl Email {
         &self,
         mut message: message::Message,
         notification: &Notification,
-    ) -> Result<(), NotifyError> {
+    ) -> Result<Receipt, NotifyError> {
         for _ in 0..SHORTENED_MAX {
-            let Err(failure) = self.deliver(&message, notification).await else { return Ok(()) };
+            let failure = match self.deliver(&message, notification).await {
+                Ok(receipt) => return Ok(receipt),
+                Err(failure) => failure,
+            };
             let Some(bytes_max) = failure.bytes_max(message.text.len()) else { return Err(failure.into()) };
 
             let shorter = self.compose(notification, Some(bytes_max))?;
@@ -359,7 +360,7 @@ impl Email {
     /// Sends `message`. If a content filter may have refused the mail, resends it unchanged after short waits. A
     /// temporary fault looks the same, and then no simplified fallback mail is needed. Nothing is resent once the
     /// fallback mails have been tried, or if `message` is one of them.
-    async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
+    async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<Receipt, smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {
             for wait in WAITS_AFTER_REFUSAL {
