@@ -232,6 +232,10 @@ class SmtpMock:
                     return "%d %s" % (f["code"], f.get("text", "no"))
         return None
 
+    def recipient_failure(self, recipient):
+        """The answer to RCPT, unless `recipient` is accepted."""
+        return self.failure("RCPT")
+
     def serve(self, sock):
         s = {"commands": [], "tls": "none", "ehlo": None, "auth": None, "from": None, "rcpt": [], "data": None, "kind": "smtp"}
         sock.settimeout(30)
@@ -319,7 +323,7 @@ class _Session:
 
     def do_rcpt(self, argument):
         self.record["rcpt"].append(address(argument))
-        self.say(self.mock.failure("RCPT") or "250 ok")
+        self.say(self.mock.recipient_failure(address(argument)) or "250 ok")
 
     def do_data(self, _):
         if refused := self.mock.failure("DATA"):
