@@ -105,8 +105,8 @@ pub struct Notification {
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// The addresses that a mail server deferred when the others got this mail. If any are listed, the mail goes to
-    /// them instead of the configured ones.
+    /// The addresses that a mail server deferred when the others got this mail. If any are listed, the mail goes only
+    /// to them.
     pub only_to: Vec<String>,
     /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it defers. That
     /// is so if it has waited long enough for them, or if little time for retries is left.

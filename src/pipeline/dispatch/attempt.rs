@@ -4,6 +4,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt as _;
+use parking_lot::RwLock;
 
 use super::deferred_mails::DeferredMails;
 use crate::{
@@ -19,6 +20,7 @@ use crate::{
         notify::{Notification, Receipt},
         parts::DispatcherParts,
         report::{self, Reporter},
+        routing::plan::Epoch,
         stages::content::Content,
     },
     state::nflog::Nflog,
@@ -33,11 +35,16 @@ pub(super) struct AttemptRunner {
 }
 
 impl AttemptRunner {
-    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
+    pub fn new(
+        parts: &DispatcherParts,
+        epoch: Arc<RwLock<Epoch>>,
+        deliveries: Arc<Deliveries>,
+        reporter: Arc<Reporter>,
+    ) -> Self {
         AttemptRunner {
             wait_stage: WaitStage::new(parts),
             sender: SendStage::new(parts, deliveries.clone()),
-            deferred_mails: Arc::new(DeferredMails::new(parts, deliveries)),
+            deferred_mails: Arc::new(DeferredMails::new(parts, epoch, deliveries)),
             reporter,
             nflog: parts.nflog.clone(),
         }

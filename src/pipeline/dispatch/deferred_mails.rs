@@ -1,8 +1,10 @@
 //! Sends a mail to the addresses that the mail server deferred, after the other addresses have got it.
 //!
 //! The notification log already counts such a mail as sent. So only this node retries it, and only from memory. The
-//! retries of one integration run one at a time, and pause after each deferral, so that they leave a server's limits to
-//! the mails that nobody has got yet. The metrics do not count them, or one full mailbox would look like an outage.
+//! metrics do not count the retries, or one full mailbox would look like an outage.
+//!
+//! The retries count against a server's rate limit, which the mails that nobody has got yet need more. So those of one
+//! integration run one at a time with pauses, and wait while another mail to the same server is failing.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque, hash_map::Entry},
@@ -11,13 +13,14 @@ use std::{
 };
 
 use futures_util::FutureExt as _;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use tokio::time::{Instant, sleep};
 
 use crate::{
     base::{
+        blocking,
         clock::Clock,
-        durations::{DEFERRED_MAIL_LIFE, DEFERRED_MAIL_PAUSE, SLOW_REQUEST},
+        durations::{DEFERRED_MAIL_GAP, DEFERRED_MAIL_LIFE, DEFERRED_MAIL_PAUSE, DEFERRED_MAIL_YIELD, SLOW_REQUEST},
     },
     pipeline::{
         delivery::queue::Deliveries,
@@ -27,26 +30,23 @@ use crate::{
         report,
         routing::plan::{Epoch, IntegrationInfo},
     },
-    state::nflog::Nflog,
+    state::{alert_store::Alerts, nflog::Nflog},
 };
 
 /// The maximum number of mails that wait for one integration. A further one replaces the next in line.
 const QUEUED_MAX: usize = 10_000;
 
-/// Identifies an integration and its settings.
-type QueueKey = (IntegrationKey, u64);
-
-fn queue_key(integration: &IntegrationInfo) -> QueueKey {
-    (integration.integration_key.clone(), integration.settings_hash)
-}
+const SHUTS_DOWN: &str = "this node shuts down";
 
 /// The mails that some addresses have not got yet.
 pub(super) struct DeferredMails {
     clock: Clock,
+    epoch: Arc<RwLock<Epoch>>,
+    alerts: Arc<Alerts>,
     nflog: Arc<Nflog>,
     deliveries: Arc<Deliveries>,
     /// Each queue has a task that retries its mails in turns.
-    queues: Mutex<HashMap<QueueKey, VecDeque<Mail>>>,
+    queues: Mutex<HashMap<IntegrationKey, VecDeque<Mail>>>,
 }
 
 struct Mail {
@@ -61,20 +61,35 @@ struct Mail {
 /// What to do with a mail whose turn has come.
 #[allow(clippy::large_enum_variant, reason = "never stored, and the large variant is the usual one")]
 enum Turn {
-    Send(Notification),
+    Send(Arc<IntegrationInfo>, Notification),
     Skip,
     /// The retries end. The text says why.
     Drop(&'static str),
 }
 
+/// Which of the addresses that a mail had left have got it in one retry.
+enum Reached {
+    All,
+    Some,
+    None,
+}
+
 impl DeferredMails {
-    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>) -> Self {
-        DeferredMails { clock: parts.clock.clone(), nflog: parts.nflog.clone(), deliveries, queues: Mutex::default() }
+    pub fn new(parts: &DispatcherParts, epoch: Arc<RwLock<Epoch>>, deliveries: Arc<Deliveries>) -> Self {
+        DeferredMails {
+            clock: parts.clock.clone(),
+            epoch,
+            alerts: parts.alerts.clone(),
+            nflog: parts.nflog.clone(),
+            deliveries,
+            queues: Mutex::default(),
+        }
     }
 
-    /// Queues `notification` for the addresses in its `only_to`. `log_count` is that of the log entry which recorded it.
+    /// Queues `notification` for the addresses in its `only_to`. `log_count` is that of the log entry which recorded
+    /// it.
     pub fn add(self: &Arc<Self>, target: Target, notification: Notification, log_count: u64) {
-        let key = queue_key(&target.integration);
+        let key = target.integration.integration_key.clone();
         let mail = Mail { target, notification, log_count, until: self.clock.monotonic() + DEFERRED_MAIL_LIFE };
 
         let mut queues = self.queues.lock();
@@ -90,30 +105,28 @@ impl DeferredMails {
         queue.push_back(mail);
     }
 
-    /// Drops the mails of the integrations that a reload has changed or removed.
-    pub fn reloaded(&self, epoch: &Epoch) {
-        let kept: HashSet<QueueKey> = epoch.integrations().map(|integration| queue_key(integration)).collect();
-
-        let mut queues = self.queues.lock();
-        for mail in queues.extract_if(|key, _| !kept.contains(key)).flat_map(|(_, queue)| queue) {
-            mail.give_up("the integration was changed");
-        }
-    }
-
     /// Drops all mails, for the shutdown.
     pub fn stop(&self) {
         for mail in self.queues.lock().drain().flat_map(|(_, queue)| queue) {
-            mail.give_up("this node shuts down");
+            mail.give_up(SHUTS_DOWN);
         }
     }
 
     /// Retries the mails of one queue until none is left.
-    async fn run(self: Arc<Self>, key: QueueKey) {
+    async fn run(self: Arc<Self>, key: IntegrationKey) {
         let mut pause = DEFERRED_MAIL_PAUSE.start;
         loop {
+            let yields_until = self.clock.monotonic() + DEFERRED_MAIL_YIELD;
             sleep(pause).await;
-            let has_delivered = self.round(&key).await;
-            pause = if has_delivered { DEFERRED_MAIL_PAUSE.start } else { DEFERRED_MAIL_PAUSE.end.min(2 * pause) };
+            while self.is_server_failing(&key) && self.clock.monotonic() < yields_until {
+                sleep(DEFERRED_MAIL_PAUSE.start).await;
+            }
+
+            pause = match self.send_next(&key).await {
+                Reached::All => DEFERRED_MAIL_GAP,
+                Reached::Some => DEFERRED_MAIL_PAUSE.start,
+                Reached::None => (2 * pause).clamp(DEFERRED_MAIL_PAUSE.start, DEFERRED_MAIL_PAUSE.end),
+            };
 
             let mut queues = self.queues.lock();
             let Entry::Occupied(queue) = queues.entry(key.clone()) else { return };
@@ -124,41 +137,36 @@ impl DeferredMails {
         }
     }
 
-    /// Gives each mail of the queue a turn, until an address is deferred again. While a notification to the same
-    /// integration is failing, only one mail is sent. Returns whether any address has got a mail.
-    async fn round(&self, key: &QueueKey) -> bool {
-        let mut has_delivered = false;
-        let turns = self.queues.lock().get(key).map_or(0, VecDeque::len);
+    /// Whether a notification is failing for the integration `key`, or for another that uses the same mail server.
+    fn is_server_failing(&self, key: &IntegrationKey) -> bool {
+        let epoch = blocking::read(&self.epoch);
+        let Some(own) = epoch.integrations().find(|one| one.integration_key == *key) else { return false };
 
+        let mut sharing = epoch.integrations().filter(|one| one.mail_server == own.mail_server);
+        sharing.any(|one| self.deliveries.has_failing(&one.integration_key))
+    }
+
+    /// Retries the first mail of the queue that may be sent now, and drops the outdated ones before it.
+    async fn send_next(&self, key: &IntegrationKey) -> Reached {
+        let turns = self.queues.lock().get(key).map_or(0, VecDeque::len);
         for _ in 0..turns {
-            let Some(mut mail) = self.queues.lock().get_mut(key).and_then(VecDeque::pop_front) else { break };
+            let Some(mail) = self.queues.lock().get_mut(key).and_then(VecDeque::pop_front) else { break };
             match self.turn(&mail) {
                 Turn::Drop(cause) => mail.give_up(cause),
-                Turn::Skip => self.put_back(key, mail),
-                Turn::Send(notification) => {
-                    has_delivered |= self.send(&mut mail, &notification).await;
-                    if !mail.notification.only_to.is_empty() {
-                        self.put_back(key, mail);
-                        break;
-                    }
-                    if self.deliveries.has_failing(&key.0) {
-                        break;
-                    }
-                }
+                Turn::Skip => self.put_back(mail),
+                Turn::Send(integration, notification) => return self.send(mail, &integration, &notification).await,
             }
         }
-        has_delivered
+        Reached::None
     }
 
-    fn put_back(&self, key: &QueueKey, mail: Mail) {
-        match self.queues.lock().get_mut(key) {
+    fn put_back(&self, mail: Mail) {
+        match self.queues.lock().get_mut(&mail.target.integration.integration_key) {
             Some(queue) => queue.push_back(mail),
-            None => mail.give_up("the integration was changed, or this node shuts down"),
+            None => mail.give_up(SHUTS_DOWN),
         }
     }
 
-    /// Decides whether `mail` is sent now. Like Alertmanager's retries, it leaves out the firing alerts that a later
-    /// flush has found muted or ended.
     fn turn(&self, mail: &Mail) -> Turn {
         if self.is_superseded(mail) {
             return Turn::Drop("the group has a newer notification");
@@ -166,31 +174,57 @@ impl DeferredMails {
         if self.clock.monotonic() >= mail.until {
             return Turn::Drop("the time for retries has run out");
         }
-        if self.is_newer_due(mail) {
+        let Some(integration) = self.current_integration(mail) else {
+            return Turn::Drop("a reload has changed the route or the integration");
+        };
+        if mail.notification.is_firing() && mail.target.group.lock().removed {
+            return Turn::Drop("the group's alerts have ended");
+        }
+
+        let current = self.current_content(mail);
+        let has_nothing_left = current.alerts.is_empty() || current.is_firing() != mail.notification.is_firing();
+        if has_nothing_left || self.is_newer_due(mail) {
             return Turn::Skip;
         }
 
+        let notification = Notification {
+            cannot_wait: true,
+            has_tried_forms: true,
+            body_sent: BodySent::default(),
+            degradations: Default::default(),
+            ..current
+        };
+        Turn::Send(integration, notification)
+    }
+
+    /// Returns the mail's integration in the current configuration, whose template files may be newer. `None` if a
+    /// reload has changed the route or the integration's settings.
+    fn current_integration(&self, mail: &Mail) -> Option<Arc<IntegrationInfo>> {
+        let Target { route, integration: old, .. } = &mail.target;
+        let epoch = blocking::read(&self.epoch);
+
+        let mut integrations = epoch.successor(route)?.integrations.iter();
+        integrations
+            .find(|new| new.integration_key == old.integration_key && new.settings_hash == old.settings_hash)
+            .cloned()
+    }
+
+    /// Returns the mail without what has become untrue. It leaves out the resolved alerts that fire again and, like
+    /// Alertmanager's retries, the firing alerts that a later flush has found muted or ended.
+    fn current_content(&self, mail: &Mail) -> Notification {
         let state = mail.target.group.lock();
         let members = state.members.iter().filter(|member| !member.muted && !member.may_leave());
         let active: HashSet<_> = members.map(|member| member.entry.fingerprint()).collect();
-        let is_removed = state.removed;
         drop(state);
 
-        let sent = &mail.notification;
-        let current = sent.filtered(|fingerprint, alert| alert.resolved_at(sent.now) || active.contains(&fingerprint));
-        if sent.is_firing() && is_removed {
-            Turn::Drop("the group no longer exists")
-        } else if sent.is_firing() && !current.is_firing() {
-            Turn::Skip
-        } else {
-            Turn::Send(Notification {
-                cannot_wait: true,
-                has_tried_forms: true,
-                body_sent: BodySent::default(),
-                degradations: Default::default(),
-                ..current
-            })
-        }
+        let now = self.clock.now();
+        mail.notification.filtered(|fingerprint, alert| {
+            if alert.resolved_at(mail.notification.now) {
+                self.alerts.get(fingerprint).is_none_or(|entry| entry.resolved_at(now))
+            } else {
+                active.contains(&fingerprint)
+            }
+        })
     }
 
     fn is_superseded(&self, mail: &Mail) -> bool {
@@ -201,27 +235,37 @@ impl DeferredMails {
         self.deliveries.status(&mail.target.key).is_some()
     }
 
-    /// Sends `notification`, and updates the addresses that `mail` has left. Returns whether any address has got it.
-    async fn send(&self, mail: &mut Mail, notification: &Notification) -> bool {
-        let request = AssertUnwindSafe(mail.target.integration.notifier.notify(notification)).catch_unwind();
+    /// Sends `notification`, and queues `mail` again if it has addresses left.
+    async fn send(&self, mut mail: Mail, integration: &IntegrationInfo, notification: &Notification) -> Reached {
+        let request = AssertUnwindSafe(integration.notifier.notify(notification)).catch_unwind();
         let answer = tokio::select! {
             biased;
-            answer = request => answer,
-            () = self.outdated(mail) => return false,
+            answer = request => answer.ok(),
+            () = self.outdated(&mail) => None,
         };
 
-        if let Ok(Ok(receipt)) = answer {
-            report::deferred_mail_sent(&mail.target, &receipt.deferred);
-            mail.notification.only_to = receipt.deferred;
-            return true;
-        }
-        if let Ok(Err(error)) = answer {
-            report::deferred_mail_failed(&mail.target, &error);
+        match answer {
+            Some(Ok(receipt)) => {
+                report::deferred_mail_sent(&mail.target, &receipt.deferred);
+                if receipt.deferred.is_empty() {
+                    return Reached::All;
+                }
+                mail.notification.only_to = receipt.deferred;
+                self.put_back(mail);
+                return Reached::Some;
+            }
+            Some(Err(error)) if !error.retry => {
+                mail.give_up(&error.message);
+                return Reached::None;
+            }
+            Some(Err(error)) => report::deferred_mail_failed(&mail.target, &error),
+            None => {}
         }
 
         // An attempt ends at its first deferral, so a full mailbox must not stay at the head of the list.
         mail.notification.only_to.rotate_left(1);
-        false
+        self.put_back(mail);
+        Reached::None
     }
 
     /// Returns when a request for `mail` has to be cancelled, so that the mail does not arrive after a newer one.

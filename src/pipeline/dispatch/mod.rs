@@ -109,7 +109,14 @@ impl Dispatcher {
             catch_up: Arc::new(CatchUp::new(&parts, placer.clone(), groups.clone(), deliveries.clone())),
             placer,
             inspector: Inspector::new(&parts, deliveries.clone()),
-            runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
+            runner: Arc::new(Runner::new(
+                &parts,
+                epoch.clone(),
+                timers,
+                groups.clone(),
+                deliveries.clone(),
+                reporter.clone(),
+            )),
             external_url: parts.external_url,
             clock: parts.clock,
             metrics: parts.metrics,
@@ -194,7 +201,7 @@ impl Dispatcher {
 
         self.0.placer.load(&epoch, &alerts(), false);
         self.0.deliveries.move_to_successors(&self.0.groups);
-        self.0.runner.reloaded(&epoch);
+        self.0.deliveries.reloaded(&epoch);
     }
 
     /// Drops what the router, the inhibitor and the groups remember of alerts that were removed from the store.

@@ -56,6 +56,7 @@ pub(super) struct Runner {
 impl Runner {
     pub fn new(
         parts: &DispatcherParts,
+        epoch: Arc<RwLock<Epoch>>,
         timers: Arc<Timers>,
         groups: Arc<Groups>,
         deliveries: Arc<Deliveries>,
@@ -71,7 +72,7 @@ impl Runner {
             flusher: Flusher::new(parts, groups, pending_tracker.clone(), sweeper.clone(), reporter.clone()),
             pending_tracker,
             sweeper,
-            attempt_runner: AttemptRunner::new(parts, deliveries.clone(), reporter.clone()),
+            attempt_runner: AttemptRunner::new(parts, epoch, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
             has_progressed: true.into(),
@@ -159,12 +160,6 @@ impl Runner {
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
         self.attempt_runner.deferred_mails.stop();
-    }
-
-    /// Adapts the notifications in progress to the new configuration, `epoch`.
-    pub fn reloaded(&self, epoch: &Epoch) {
-        self.deliveries.reloaded(epoch);
-        self.attempt_runner.deferred_mails.reloaded(epoch);
     }
 
     fn handle(self: &Arc<Self>, timer: Timer, at: Instant, epoch: &RwLock<Epoch>) {

@@ -262,6 +262,10 @@ impl Settings for EmailConfig {
         self.headers.extend(defaults);
     }
 
+    fn mail_server(&self) -> Option<String> {
+        Some(format!("{}:{}", self.smarthost.host, self.smarthost.port))
+    }
+
     fn deprecation(&self) -> Option<&'static str> {
         let uses_password =
             self.auth_oauth2.is_none() && self.auth_password.or_file(&self.auth_password_file).is_some();

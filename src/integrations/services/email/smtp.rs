@@ -526,7 +526,9 @@ impl<'a> Session<'a> {
         }
 
         if !has_accepted && let Some((_, _, failure)) = left_out.pop() {
-            return Err(failure);
+            // The first mail leaves a refused address out for good, and so does the later one.
+            let retry = notification.only_to.is_empty() || !deferred.is_empty();
+            return Err(Failure { retry, ..failure });
         }
 
         for (to, verdict, failure) in left_out {

@@ -61,15 +61,15 @@ async fn a_storm_retries_one_mail_a_minute_for_an_hour() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_storm_is_delivered_at_once_unless_another_notification_is_failing() {
-    for (refused, expected) in [(&[][..], [15.0, 15.0, 15.0]), (&["d"], [15.0, 30.0, 45.0])] {
+async fn a_storm_is_paced_and_lets_a_failing_notification_go_first() {
+    for (refused, expected) in [(&[][..], [15.0, 18.0, 21.0]), (&["d"], [300.0, 603.0, 906.0])] {
         let setup = Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 300.0, 3600.0) };
         let w = mailed(setup, &["a", "b", "c"], &vec![AcceptExcept(&["ann"]); 3]);
         w.at(1.0).await;
         w.hook(0).refuse(refused);
         w.fire(&["d"]);
 
-        w.at(200.0).await;
+        w.at(1000.0).await;
 
         let requests = w.hook(0).requests().into_iter().filter(|request| !request.only_to.is_empty());
         assert_eq!(requests.map(|request| request.at.round()).collect::<Vec<_>>(), expected);
@@ -126,22 +126,43 @@ async fn the_retries_go_on_after_an_inhibition() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resolved_mail_is_retried_after_its_group_is_gone() {
-    let w = mailed(Setup::new(0.0, 10.0, 3600.0), &["a"], &[Accept, AcceptExcept(&["ann"])]);
-    w.at(1.0).await;
-    w.resolve(&["a"]);
+async fn a_resolved_mail_is_retried_unless_its_alert_fires_again() {
+    for (fires_again, expected) in [(&[][..], &["25 ann: /a"][..]), (&["a"], &[])] {
+        let w = mailed(Setup::new(0.0, 10.0, 3600.0), &["a"], &[Accept, AcceptExcept(&["ann"])]);
+        w.at(1.0).await;
+        w.resolve(&["a"]);
+        w.at(11.0).await;
+        silence(&w.silences, "alertname=a", w.time(900.0)).await;
+        w.fire(fires_again);
 
-    w.at(100.0).await;
+        w.at(100.0).await;
 
-    assert_eq!(retries(&w), ["25 ann: /a"]);
+        assert_eq!(retries(&w), expected);
+    }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reload_ends_the_retries_only_if_it_changes_the_integration() {
-    for (send_resolved, expected) in [(true, &["15 ann: a/"][..]), (false, &[])] {
-        let mut w = mailed(Setup::new(0.0, 300.0, 3600.0), &["a"], &[AcceptExcept(&["ann"])]);
+async fn a_permanent_refusal_ends_the_retries() {
+    let w = mailed(Setup::new(0.0, 10.0, 3600.0), &["a"], &[AcceptExcept(&["ann"]), Status(400)]);
+
+    w.at(300.0).await;
+
+    assert_eq!(retries(&w), ["15 ann: a/"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reload_ends_the_retries_only_if_it_changes_the_route_or_the_integration() {
+    let setup = Setup::new(0.0, 10.0, 3600.0);
+    for (reloaded, expected) in [
+        (Setup { interval: 20.0, ..setup.clone() }, &["25 ann: /a"][..]),
+        (Setup { hooks: vec![false], ..setup.clone() }, &[]),
+        (Setup { group_by: vec!["alertname"], ..setup.clone() }, &[]),
+    ] {
+        let mut w = mailed(setup.clone(), &["a"], &[Accept, AcceptExcept(&["ann"])]);
         w.at(1.0).await;
-        w.reload(Setup { hooks: vec![send_resolved], ..Setup::new(0.0, 200.0, 3600.0) });
+        w.resolve(&["a"]);
+        w.at(11.0).await;
+        w.reload(reloaded);
 
         w.at(100.0).await;
 

@@ -227,16 +227,20 @@ async fn only_the_attempt_that_ends_the_wait_makes_offers_after_a_deferral() {
     const OK: &str = "250 ok";
     let addresses = |names: &str| names.chars().map(|name| format!("{name}@example.org")).collect::<Vec<_>>();
 
-    for (replies, cannot_wait, only_to, offered, deferred) in [
-        ([GREY, GREY, GREY, GREY], false, "", "a", None),
-        ([OK, GREY, OK, GREY], false, "", "ab", None),
-        ([OK, GREY, OK, GREY], true, "", "abcd", Some("bd")),
-        ([GONE, GREY, OK, OK], true, "", "abcd", Some("b")),
-        ([OK, OK, OK, OK], true, "db", "db", Some("")),
-        ([OK, GREY, OK, OK], true, "bcd", "b", None),
-        ([OK, OK, GREY, OK], true, "bcd", "bc", Some("dc")),
-        ([OK, GONE, OK, OK], true, "bc", "bc", Some("")),
-        ([OK, GONE, GREY, OK], true, "bcd", "bc", None),
+    for (replies, cannot_wait, only_to, offered, deferred_or_retry) in [
+        ([GREY, GREY, GREY, GREY], false, "", "a", Err(true)),
+        ([OK, GREY, OK, GREY], false, "", "ab", Err(true)),
+        ([OK, GREY, OK, GREY], true, "", "abcd", Ok("bd")),
+        ([GONE, GREY, OK, OK], true, "", "abcd", Ok("b")),
+        ([OK, OK, OK, OK], true, "db", "db", Ok("")),
+        ([OK, GREY, OK, OK], true, "bcd", "b", Err(true)),
+        ([OK, OK, GREY, OK], true, "bcd", "bc", Ok("dc")),
+        ([OK, GONE, OK, OK], true, "bc", "bc", Ok("")),
+        ([OK, GONE, GREY, OK], true, "bcd", "bc", Err(true)),
+        ([OK, GONE, GONE, OK], true, "bc", "bc", Err(false)),
+        ([GONE, GONE, GONE, GONE], true, "", "abcd", Err(true)),
+        ([OK, OK, OK, OK], true, "xb", "b", Ok("")),
+        ([OK, OK, OK, OK], true, "x", "", Err(false)),
     ] {
         let stages = ["RCPT TO:<a@", "RCPT TO:<b@", "RCPT TO:<c@", "RCPT TO:<d@"];
         let acts = stages.into_iter().zip(replies.map(say)).collect();
@@ -247,12 +251,13 @@ async fn only_the_attempt_that_ends_the_wait_makes_offers_after_a_deferral() {
 
         let outcome = email(config).notify(&notification).await;
 
+        let outcome = outcome.map(|receipt| receipt.deferred).map_err(|error| error.retry);
         let case = format!("{replies:?}, {cannot_wait}, {only_to:?}");
         let received = server.received();
         let offers = received.iter().filter_map(|line| line.strip_prefix("RCPT TO:<")?.strip_suffix('>'));
-        assert_eq!(outcome.ok().map(|receipt| receipt.deferred), deferred.map(addresses), "{case}");
+        assert_eq!(outcome, deferred_or_retry.map(addresses), "{case}");
         assert_eq!(offers.collect::<Vec<_>>(), addresses(offered), "{case}");
-        assert_eq!(received.contains(&"DATA".to_owned()), deferred.is_some(), "{case}");
+        assert_eq!(received.contains(&"DATA".to_owned()), deferred_or_retry.is_ok(), "{case}");
     }
 }
 
