@@ -232,12 +232,12 @@ pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
 pub const DEFERRED_MAIL_LIFE: Duration = Duration::from_secs(3600);
 /// The first and the longest pause between those retries. The pause doubles in between.
 pub const DEFERRED_MAIL_PAUSE: Range<Duration> = Duration::from_secs(15)..Duration::from_secs(60);
-/// The pause after one of those retries has reached all its recipients. It leaves part of a limit such as 30 mails a
-/// minute to new notifications.
+/// The least time between two of those retries to one server. It leaves part of a limit such as 30 mails a minute to
+/// new notifications.
 pub const DEFERRED_MAIL_GAP: Duration = Duration::from_secs(3);
-/// The longest time for which one of those retries waits because another mail to the same server is failing. That mail
-/// may fail for ever.
-pub const DEFERRED_MAIL_YIELD: Duration = Duration::from_secs(300);
+/// The pause between those retries while another mail to the same server is failing. It lets a limit per minute
+/// recover. It is no longer, because the other mail may fail for a reason of its own.
+pub const DEFERRED_MAIL_YIELD: Duration = Duration::from_secs(120);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);

@@ -3,18 +3,19 @@
 //! The notification log already counts such a mail as sent. So only this node retries it, and only from memory. The
 //! metrics do not count the retries, or one full mailbox would look like an outage.
 //!
-//! The retries count against a server's rate limit, which the mails that nobody has got yet need more. So those of one
-//! integration run one at a time with pauses, and wait while another mail to the same server is failing.
+//! The retries count against a server's rate limit, which the mails that nobody has got yet need more. So they are spaced
+//! out for each server, and pause for longer while another mail to that server is failing.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque, hash_map::Entry},
     panic::AssertUnwindSafe,
     sync::Arc,
+    time::Duration,
 };
 
 use futures_util::FutureExt as _;
 use parking_lot::{Mutex, RwLock};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::{
     base::{
@@ -46,7 +47,16 @@ pub(super) struct DeferredMails {
     nflog: Arc<Nflog>,
     deliveries: Arc<Deliveries>,
     /// Each queue has a task that retries its mails in turns.
-    queues: Mutex<HashMap<IntegrationKey, VecDeque<Mail>>>,
+    queues: Mutex<HashMap<QueueKey, VecDeque<Mail>>>,
+    /// For each mail server, the earliest time at which the next retry may begin.
+    free_at: Mutex<HashMap<Option<String>, Instant>>,
+}
+
+/// Identifies a queue. It includes the mail server, because a reload can give an integration another one.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct QueueKey {
+    integration: IntegrationKey,
+    server: Option<String>,
 }
 
 struct Mail {
@@ -83,14 +93,15 @@ impl DeferredMails {
             nflog: parts.nflog.clone(),
             deliveries,
             queues: Mutex::default(),
+            free_at: Mutex::default(),
         }
     }
 
     /// Queues `notification` for the addresses in its `only_to`. `log_count` is that of the log entry which recorded
     /// it.
     pub fn add(self: &Arc<Self>, target: Target, notification: Notification, log_count: u64) {
-        let key = target.integration.integration_key.clone();
         let mail = Mail { target, notification, log_count, until: self.clock.monotonic() + DEFERRED_MAIL_LIFE };
+        let key = mail.queue_key();
 
         let mut queues = self.queues.lock();
         let queue = queues.entry(key.clone()).or_insert_with(|| {
@@ -113,17 +124,16 @@ impl DeferredMails {
     }
 
     /// Retries the mails of one queue until none is left.
-    async fn run(self: Arc<Self>, key: IntegrationKey) {
+    async fn run(self: Arc<Self>, key: QueueKey) {
         let mut pause = DEFERRED_MAIL_PAUSE.start;
         loop {
-            let yields_until = self.clock.monotonic() + DEFERRED_MAIL_YIELD;
-            sleep(pause).await;
-            while self.is_server_failing(&key) && self.clock.monotonic() < yields_until {
-                sleep(DEFERRED_MAIL_PAUSE.start).await;
+            if !pause.is_zero() {
+                self.back_off(&key, pause).await;
             }
+            sleep_until(self.reserve_start(&key)).await;
 
             pause = match self.send_next(&key).await {
-                Reached::All => DEFERRED_MAIL_GAP,
+                Reached::All => Duration::ZERO,
                 Reached::Some => DEFERRED_MAIL_PAUSE.start,
                 Reached::None => (2 * pause).clamp(DEFERRED_MAIL_PAUSE.start, DEFERRED_MAIL_PAUSE.end),
             };
@@ -137,17 +147,35 @@ impl DeferredMails {
         }
     }
 
-    /// Whether a notification is failing for the integration `key`, or for another that uses the same mail server.
-    fn is_server_failing(&self, key: &IntegrationKey) -> bool {
-        let epoch = blocking::read(&self.epoch);
-        let Some(own) = epoch.integrations().find(|one| one.integration_key == *key) else { return false };
+    /// Waits for `pause`, and for longer while another mail to the queue's server is failing.
+    async fn back_off(&self, key: &QueueKey, pause: Duration) {
+        let yields_until = self.clock.monotonic() + DEFERRED_MAIL_YIELD;
+        sleep(pause).await;
 
-        let mut sharing = epoch.integrations().filter(|one| one.mail_server == own.mail_server);
+        while self.is_server_failing(key) && self.clock.monotonic() < yields_until {
+            sleep(DEFERRED_MAIL_PAUSE.start).await;
+        }
+    }
+
+    fn is_server_failing(&self, key: &QueueKey) -> bool {
+        let epoch = blocking::read(&self.epoch);
+        let mut sharing = epoch.integrations().filter(|one| one.mail_server == key.server);
         sharing.any(|one| self.deliveries.has_failing(&one.integration_key))
     }
 
+    /// Returns when the queue's next retry may begin, and keeps the other queues of its server away from that time.
+    fn reserve_start(&self, key: &QueueKey) -> Instant {
+        let now = self.clock.monotonic();
+        let mut free_at = self.free_at.lock();
+        free_at.retain(|_, at| *at > now);
+
+        let start = free_at.get(&key.server).copied().unwrap_or(now);
+        free_at.insert(key.server.clone(), start + DEFERRED_MAIL_GAP);
+        start
+    }
+
     /// Retries the first mail of the queue that may be sent now, and drops the outdated ones before it.
-    async fn send_next(&self, key: &IntegrationKey) -> Reached {
+    async fn send_next(&self, key: &QueueKey) -> Reached {
         let turns = self.queues.lock().get(key).map_or(0, VecDeque::len);
         for _ in 0..turns {
             let Some(mail) = self.queues.lock().get_mut(key).and_then(VecDeque::pop_front) else { break };
@@ -161,7 +189,7 @@ impl DeferredMails {
     }
 
     fn put_back(&self, mail: Mail) {
-        match self.queues.lock().get_mut(&mail.target.integration.integration_key) {
+        match self.queues.lock().get_mut(&mail.queue_key()) {
             Some(queue) => queue.push_back(mail),
             None => mail.give_up(SHUTS_DOWN),
         }
@@ -277,6 +305,11 @@ impl DeferredMails {
 }
 
 impl Mail {
+    fn queue_key(&self) -> QueueKey {
+        let integration = &self.target.integration;
+        QueueKey { integration: integration.integration_key.clone(), server: integration.mail_server.clone() }
+    }
+
     fn give_up(self, cause: &str) {
         report::deferred_mail_dropped(&self.target, &self.notification.only_to, cause);
     }

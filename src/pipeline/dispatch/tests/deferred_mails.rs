@@ -62,7 +62,7 @@ async fn a_storm_retries_one_mail_a_minute_for_an_hour() {
 
 #[tokio::test(start_paused = true)]
 async fn a_storm_is_paced_and_lets_a_failing_notification_go_first() {
-    for (refused, expected) in [(&[][..], [15.0, 18.0, 21.0]), (&["d"], [300.0, 603.0, 906.0])] {
+    for (refused, expected) in [(&[][..], [15.0, 18.0, 21.0]), (&["d"], [120.0, 123.0, 126.0])] {
         let setup = Setup { group_by: vec!["alertname"], ..Setup::new(0.0, 300.0, 3600.0) };
         let w = mailed(setup, &["a", "b", "c"], &vec![AcceptExcept(&["ann"]); 3]);
         w.at(1.0).await;
@@ -74,6 +74,22 @@ async fn a_storm_is_paced_and_lets_a_failing_notification_go_first() {
         let requests = w.hook(0).requests().into_iter().filter(|request| !request.only_to.is_empty());
         assert_eq!(requests.map(|request| request.at.round()).collect::<Vec<_>>(), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_integrations_of_one_server_share_the_pace() {
+    let w = World::new(Setup { hooks: vec![true; 3], ..Setup::new(0.0, 300.0, 3600.0) });
+    let hooks = [0, 1, 2].map(|index| w.hook(index));
+    for hook in &hooks {
+        hook.script([AcceptExcept(&["ann"])]);
+    }
+    w.fire(&["a"]);
+
+    w.at(100.0).await;
+
+    let mut times = hooks.map(|hook| format!("{:.0}", hook.requests()[1].at));
+    times.sort();
+    assert_eq!(times, ["15", "18", "21"]);
 }
 
 #[tokio::test(start_paused = true)]
