@@ -236,7 +236,7 @@ pub const DEFERRED_MAIL_PAUSE: Range<Duration> = Duration::from_secs(15)..Durati
 /// new notifications.
 pub const DEFERRED_MAIL_GAP: Duration = Duration::from_secs(3);
 /// The pause between those retries while another mail to the same server is failing. It lets a limit per minute
-/// recover. It is no longer, because the other mail may fail for a reason of its own.
+/// recover. A longer pause would not help if the other mail fails for a reason of its own, such as a full mailbox.
 pub const DEFERRED_MAIL_YIELD: Duration = Duration::from_secs(120);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.

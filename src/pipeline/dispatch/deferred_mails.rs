@@ -3,7 +3,7 @@
 //! The notification log already counts such a mail as sent. So only this node retries it, and only from memory. The
 //! metrics do not count the retries, or one full mailbox would look like an outage.
 //!
-//! The retries count against a server's rate limit, which the mails that nobody has got yet need more. So they are spaced
+//! The retries count against a server's rate limit, and new notifications must come first. So the retries are spaced
 //! out for each server, and pause for longer while another mail to that server is failing.
 
 use std::{
@@ -34,7 +34,8 @@ use crate::{
     state::{alert_store::Alerts, nflog::Nflog},
 };
 
-/// The maximum number of mails that wait for one integration. A further one replaces the next in line.
+/// The maximum number of mails that wait for one integration. Beyond it, the mail at the head of the queue is
+/// dropped.
 const QUEUED_MAX: usize = 10_000;
 
 const SHUTS_DOWN: &str = "this node shuts down";
@@ -195,6 +196,7 @@ impl DeferredMails {
         }
     }
 
+    /// Decides whether `mail` is sent now, waits for a later turn, or is dropped.
     fn turn(&self, mail: &Mail) -> Turn {
         if self.is_superseded(mail) {
             return Turn::Drop("the group has a newer notification");
