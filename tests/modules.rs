@@ -34,7 +34,7 @@ const FILES: [(&str, &str); 5] = [
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content between_flushes"),
     ("delivery", "deferral attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
-    ("dispatch", "catch_up undelivered flush deferred_mails attempt runner"),
+    ("dispatch", "catch_up undelivered flush attempt runner"),
 ];
 
 /// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.

@@ -227,7 +227,6 @@ fn build(
             index: config.index,
             send_resolved: config.send_resolved,
             timeout: config.settings.timeout(),
-            mail_server: config.settings.mail_server(),
             settings_hash: settings_hash(config),
             notifier: expansion.around(notifier),
         })

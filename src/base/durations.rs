@@ -8,7 +8,7 @@
 //! Durations that only batch, cache or log stay beside their code, and so do those of membership and of single
 //! integrations.
 
-use std::{ops::Range, time::Duration};
+use std::time::Duration;
 
 use chrono::TimeDelta;
 
@@ -216,28 +216,19 @@ pub const BACK_OFF_MAX: Duration = Duration::from_secs(60);
 /// The lowest and highest value of the cap on the wait between two attempts to notify. Within this range, the cap is a
 /// fraction of `group_interval`. A receiver that recovers is thus notified no later than if the backoff restarted at
 /// each flush.
-pub const LONGEST_WAIT: Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
+pub const LONGEST_WAIT: std::ops::Range<Duration> = Duration::from_secs(8)..Duration::from_secs(30);
 /// The longest `Retry-After` that is honoured when a receiver reports a rate limit. After other errors the limit is the
 /// lower bound of [`LONGEST_WAIT`], because a receiver's maintenance is often over sooner than announced.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 /// The wait before a refused SMTP login is tried again. The next node of a cluster would try after the same time.
 pub const LOGIN_PAUSE: Duration = Duration::from_secs(15);
 
-/// How long a whole mail is retried for a recipient whom the SMTP server defers, before the other recipients get it.
+/// How long a mail is retried for a recipient whom the SMTP server defers, before it is sent to the other recipients
+/// only.
 pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
 /// Replaces [`RECIPIENT_WAIT`] if the SMTP server says that the deferral will pass. Greylisting often lasts for five
 /// minutes.
 pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
-/// How long a mail is retried for its deferred recipients after the others have got it.
-pub const DEFERRED_MAIL_LIFE: Duration = Duration::from_secs(3600);
-/// The first and the longest pause between those retries. The pause doubles in between.
-pub const DEFERRED_MAIL_PAUSE: Range<Duration> = Duration::from_secs(15)..Duration::from_secs(60);
-/// The least time between two of those retries to one server. It leaves part of a limit such as 30 mails a minute to
-/// new notifications.
-pub const DEFERRED_MAIL_GAP: Duration = Duration::from_secs(3);
-/// The pause between those retries while another mail to the same server is failing. It lets a limit per minute
-/// recover. A longer pause would not help if the other mail fails for a reason of its own, such as a full mailbox.
-pub const DEFERRED_MAIL_YIELD: Duration = Duration::from_secs(120);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);

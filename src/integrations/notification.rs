@@ -105,16 +105,24 @@ pub struct Notification {
     /// Whether this notification starts a new incident: it has new alerts, and no alert of the group's previous message
     /// still fires. It must not be posted as an edit of that message or in its thread, where it would be overlooked.
     pub is_new_incident: bool,
-    /// The addresses that a mail server deferred when the others got this mail. If any are listed, the mail goes only
-    /// to them.
-    pub only_to: Vec<String>,
-    /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it defers. That
-    /// is so if it has waited long enough for them, or if little time for retries is left.
+    /// The recipient that a mail server has deferred (4xx) in earlier attempts; `None` if it has deferred none.
+    pub awaited_recipient: Option<AwaitedRecipient>,
+    /// Whether a mail must be sent now to the recipients that the server accepts, skipping those that it defers,
+    /// because little time for retries is left.
     pub cannot_wait: bool,
     /// The value of `--alerts.max-memory`, from which the maximum size of a mail or other rendered text is derived.
     pub memory_budget: usize,
     pub body_sent: BodySent,
     pub degradations: Degradations,
+}
+
+/// The deferred recipient for which a mail is being retried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AwaitedRecipient {
+    /// The recipient's index in the mail's list of recipients.
+    pub index: usize,
+    /// Whether the wait for the recipient has run out.
+    pub is_overdue: bool,
 }
 
 /// Which texts a message is sent with: the configured ones, or one of two plainer fallbacks. If a service refuses the
@@ -265,6 +273,12 @@ impl BodySent {
 }
 
 impl Notification {
+    /// Whether the mail goes to the accepted recipients only, if `index` is the first one that the server defers. A
+    /// recipient after the awaited one gets a wait of its own, because its deferral may have only just begun.
+    pub fn gives_up_on(&self, index: usize) -> bool {
+        self.cannot_wait || self.awaited_recipient.is_some_and(|awaited| awaited.is_overdue && index <= awaited.index)
+    }
+
     /// Returns the alerts with their fingerprints, computing those that are not cached.
     pub fn fingerprinted(&self) -> impl Iterator<Item = (Fingerprint, &Alert)> {
         self.alerts.iter().enumerate().map(|(index, alert)| {
@@ -302,20 +316,6 @@ impl Notification {
             alerts: self.ranked().map(|(_, alert)| alert.clone()).collect(),
             fingerprints: self.ranked().map_while(|(index, _)| self.fingerprints.get(index).copied()).collect(),
             known: self.ranked().map(|(index, _)| self.is_known(index)).collect(),
-            ..self.clone()
-        }
-    }
-
-    /// Returns a copy with only the alerts that `keep` accepts.
-    #[must_use]
-    pub fn filtered(&self, keep: impl Fn(Fingerprint, &Alert) -> bool) -> Self {
-        let kept: Vec<_> =
-            self.fingerprinted().enumerate().filter(|(_, (fingerprint, alert))| keep(*fingerprint, alert)).collect();
-
-        Notification {
-            alerts: kept.iter().map(|(_, (_, alert))| Alert::clone(alert)).collect(),
-            fingerprints: kept.iter().map(|(_, (fingerprint, _))| *fingerprint).collect(),
-            known: kept.iter().map(|(index, _)| self.is_known(*index)).collect(),
             ..self.clone()
         }
     }
@@ -391,9 +391,6 @@ pub struct Receipt {
     /// The data to store in the group's notification log entry for this integration, such as a thread id. `None` keeps
     /// what is stored.
     pub receiver_data: Option<ReceiverData>,
-    /// The addresses that have not got a mail because the mail server deferred them, in the order in which to try them
-    /// again.
-    pub deferred: Vec<String>,
 }
 
 /// The class of a failure. It is the label `reason` of `alertmanager_notifications_failed_total`.
@@ -452,10 +449,11 @@ pub enum Progress {
     NotSent,
     /// A mail server rejected the password. Many further attempts could lock the account.
     LoginRefused,
-    /// A mail server deferred one of several recipients with a 4xx reply.
-    Deferred,
-    /// Like [`Progress::Deferred`], but the reply names greylisting or a rate limit.
-    Throttled,
+    /// A mail server deferred one of several recipients with a 4xx reply. The value is that recipient's index.
+    Deferred(usize),
+    /// Like [`Progress::Deferred`], but the reply names a passing cause: greylisting, a rate limit or a temporary
+    /// fault.
+    Throttled(usize),
     /// The receiver rejected the message.
     Refused,
     /// The receiver may have accepted the message: the connection timed out or broke after the message was written.

@@ -41,11 +41,6 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
         None
     }
 
-    /// Returns the host and port of the SMTP server, if the integration sends mail.
-    fn mail_server(&self) -> Option<String> {
-        None
-    }
-
     /// Returns migration advice if the vendor has retired the configured service, or has announced that it will.
     fn deprecation(&self) -> Option<&'static str> {
         None

@@ -291,7 +291,7 @@ mod tests {
             form: Default::default(),
             has_tried_forms: false,
             is_new_incident: false,
-            only_to: Vec::new(),
+            awaited_recipient: None,
             cannot_wait: false,
             body_sent: Default::default(),
             memory_budget: usize::MAX,

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `attempt` | the data of one attempt, and its outcome |
 //! | `state` | the state machine of one delivery |
-//! | `deferral` | how long a whole mail waits for a deferred recipient |
+//! | `deferral` | how long a mail waits for a deferred recipient |
 //! | `episodes`, `refusals` | record failures for the metrics and the web pages |
 //! | `failed_first_attempts` | records failures for the `NotificationUndelivered` alert |
 //! | `queue` | schedules the attempts of all deliveries |

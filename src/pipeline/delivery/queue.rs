@@ -399,11 +399,6 @@ impl Deliveries {
         Some(job.delivery.status(self.clock.now(), self.clock.monotonic()))
     }
 
-    /// Whether a notification to the integration has failed on this node and will be retried.
-    pub fn has_failing(&self, integration_key: &IntegrationKey) -> bool {
-        self.jobs.lock().limiter.has_failing(integration_key)
-    }
-
     /// Returns the status of each notification that has trouble on this node. That covers notifications that are
     /// failing or recently failed permanently, and those queued for an integration that has a failing one.
     pub fn failing(&self) -> Vec<(LogKey, DeliveryStatus)> {

@@ -18,6 +18,7 @@ use crate::{
         clock::{Clock, Time},
         durations::{LOGIN_PAUSE, LONGEST_WAIT, SLOW_REQUEST},
     },
+    integrations::AwaitedRecipient,
     pipeline::{
         grouping::target::Target,
         notify::{FailureReason, NotifyError, Peer, Progress, Receipt, retry},
@@ -107,9 +108,14 @@ impl SendStage {
         memory.map(|parts| MemoryPermit { _parts: parts })
     }
 
-    /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes to
-    /// the accepted recipients first. This happens once the wait for the deferred ones is over, and at what may be the
-    /// last chance to report that a now resolved alert had fired.
+    /// Returns the deferred recipient that the mail of `attempt` has been waiting for, if any.
+    pub fn awaited_recipient(&self, attempt: &Attempt) -> Option<AwaitedRecipient> {
+        Some(attempt.deferral?.recipient(self.clock.monotonic()))
+    }
+
+    /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
+    /// to the accepted recipients. This happens at what may be the last chance to report that a now resolved alert had
+    /// fired.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
@@ -117,9 +123,7 @@ impl SendStage {
 
         // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
         // peer.
-        let may_be_last =
-            content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
-        may_be_last || attempt.deferral.is_some_and(|deferral| deferral.is_over(now))
+        content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end)
     }
 
     /// Records that the request to the integration begins. Returns a summary of the request and the signal that cancels

@@ -4,9 +4,7 @@
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use futures_util::FutureExt as _;
-use parking_lot::RwLock;
 
-use super::deferred_mails::DeferredMails;
 use crate::{
     base::clock::Time,
     pipeline::{
@@ -17,10 +15,9 @@ use crate::{
             send::{self, SendStage},
             wait::{Verdict, WaitStage},
         },
-        notify::{Notification, Receipt},
+        notify::Receipt,
         parts::DispatcherParts,
         report::{self, Reporter},
-        routing::plan::Epoch,
         stages::content::Content,
     },
     state::nflog::Nflog,
@@ -29,22 +26,15 @@ use crate::{
 pub(super) struct AttemptRunner {
     wait_stage: WaitStage,
     pub sender: SendStage,
-    pub deferred_mails: Arc<DeferredMails>,
     nflog: Arc<Nflog>,
     reporter: Arc<Reporter>,
 }
 
 impl AttemptRunner {
-    pub fn new(
-        parts: &DispatcherParts,
-        epoch: Arc<RwLock<Epoch>>,
-        deliveries: Arc<Deliveries>,
-        reporter: Arc<Reporter>,
-    ) -> Self {
+    pub fn new(parts: &DispatcherParts, deliveries: Arc<Deliveries>, reporter: Arc<Reporter>) -> Self {
         AttemptRunner {
             wait_stage: WaitStage::new(parts),
-            sender: SendStage::new(parts, deliveries.clone()),
-            deferred_mails: Arc::new(DeferredMails::new(parts, epoch, deliveries)),
+            sender: SendStage::new(parts, deliveries),
             reporter,
             nflog: parts.nflog.clone(),
         }
@@ -73,14 +63,12 @@ impl AttemptRunner {
         };
 
         // The send stage.
+        content.notification.awaited_recipient = self.sender.awaited_recipient(attempt);
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
             Err(outcome) => return outcome,
         };
-
-        let deferred_mail = (!receipt.deferred.is_empty())
-            .then(|| Notification { only_to: receipt.deferred, ..content.notification.clone() });
 
         // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not
         // wait for the disk, because a crash before the write causes a duplicate either way.
@@ -89,10 +77,6 @@ impl AttemptRunner {
         let _span = report::log_write_span();
         let record = content.into_log_record(times, receipt.receiver_data, &attempt.target.route);
         let (entry, _) = self.nflog.record(&attempt.target.key, &record);
-
-        if let Some(mail) = deferred_mail {
-            self.deferred_mails.add(attempt.target.clone(), mail, entry.log_count);
-        }
         Outcome::Notified { entry, degradations, cut }
     }
 

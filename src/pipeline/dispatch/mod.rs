@@ -3,8 +3,7 @@
 //!
 //! [`Dispatcher`] is the interface, and `runner` has the tasks. `flush` runs one flush of a group, and `attempt` runs
 //! one attempt to deliver a due notification. `catch_up` gets the flush times from a peer after a start or a pause.
-//! `deferred_mails` retries a mail for the addresses that have not got it yet. `undelivered` has the queries behind the
-//! alert `NotificationUndelivered`.
+//! `undelivered` has the queries behind the alert `NotificationUndelivered`.
 //!
 //! A post that only refreshes an alert needs no work here, because groups share the alert's [`Entry`] with the store
 //! and read it when they flush.
@@ -15,7 +14,6 @@
 
 mod attempt;
 mod catch_up;
-mod deferred_mails;
 mod flush;
 mod runner;
 pub(super) mod undelivered;
@@ -109,14 +107,7 @@ impl Dispatcher {
             catch_up: Arc::new(CatchUp::new(&parts, placer.clone(), groups.clone(), deliveries.clone())),
             placer,
             inspector: Inspector::new(&parts, deliveries.clone()),
-            runner: Arc::new(Runner::new(
-                &parts,
-                epoch.clone(),
-                timers,
-                groups.clone(),
-                deliveries.clone(),
-                reporter.clone(),
-            )),
+            runner: Arc::new(Runner::new(&parts, timers, groups.clone(), deliveries.clone(), reporter.clone())),
             external_url: parts.external_url,
             clock: parts.clock,
             metrics: parts.metrics,

@@ -56,7 +56,6 @@ pub(super) struct Runner {
 impl Runner {
     pub fn new(
         parts: &DispatcherParts,
-        epoch: Arc<RwLock<Epoch>>,
         timers: Arc<Timers>,
         groups: Arc<Groups>,
         deliveries: Arc<Deliveries>,
@@ -72,7 +71,7 @@ impl Runner {
             flusher: Flusher::new(parts, groups, pending_tracker.clone(), sweeper.clone(), reporter.clone()),
             pending_tracker,
             sweeper,
-            attempt_runner: AttemptRunner::new(parts, epoch, deliveries.clone(), reporter.clone()),
+            attempt_runner: AttemptRunner::new(parts, deliveries.clone(), reporter.clone()),
             deliveries,
             reporter,
             has_progressed: true.into(),
@@ -159,7 +158,6 @@ impl Runner {
             // Dropping a request takes no time; the limit is for a task that cannot be interrupted.
             let _ = timeout(Duration::from_secs(1), self.deliveries.until_idle()).await;
         }
-        self.attempt_runner.deferred_mails.stop();
     }
 
     fn handle(self: &Arc<Self>, timer: Timer, at: Instant, epoch: &RwLock<Epoch>) {

@@ -9,7 +9,6 @@ use crate::{
 };
 
 /// One integration of one group, under the configuration that was in force when the attempt started.
-#[derive(Clone)]
 pub(crate) struct Target {
     pub group: Arc<Group>,
     pub route: Arc<RouteInfo>,

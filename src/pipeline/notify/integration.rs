@@ -21,8 +21,6 @@ pub struct Integration {
     pub send_resolved: bool,
     /// The configured `timeout` of a request; `None` if the integration has none.
     pub timeout: Option<Duration>,
-    /// The host and port of the SMTP server; `None` if the integration sends no mail.
-    pub mail_server: Option<String>,
     /// A hash of the integration's settings, which shows whether a reload has changed them.
     pub settings_hash: u64,
     pub notifier: Arc<dyn Notifier>,

@@ -200,12 +200,6 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Whether a notification to the integration has failed and will be retried.
-    #[must_use]
-    pub fn has_failing(&self, integration_key: &IntegrationKey) -> bool {
-        self.states.get(integration_key).is_some_and(|state| !state.failing.is_empty())
-    }
-
     /// Picks the retry time of `job`, a failed notification whose group has no unmuted firing alert. The time is `at`
     /// or later, so that an integration's retries of this kind are at least [`PROBE_GAP`] apart.
     ///

@@ -10,7 +10,6 @@ use crate::{
     pipeline::{
         delivery::attempt::{Failure, HeldEnds, NotDue, Outcome, Record},
         grouping::{group::Group, target::Target},
-        notify::NotifyError,
         routing::plan::IntegrationInfo,
         stages::mute::Evaluation,
     },
@@ -39,19 +38,6 @@ macro_rules! log {
 
 pub(super) fn flush(group: &Group, found: &Evaluation) {
     tracing::debug!(component = "dispatcher", aggrGroup = &*group.key, numAlerts = found.snapshots.len(), "flushing");
-}
-
-/// Logs that addresses which the mail server had deferred have now got their mail, except those that are `left`.
-pub(crate) fn deferred_mail_sent(target: &Target, left: &[String]) {
-    log!(info, target, recipients_left = left.len(), "deferred recipients have got the mail");
-}
-
-pub(crate) fn deferred_mail_failed(target: &Target, error: &NotifyError) {
-    log!(debug, target, err = %error, "the mail to deferred recipients has failed, will retry later");
-}
-
-pub(crate) fn deferred_mail_dropped(target: &Target, addresses: &[String], cause: &str) {
-    log!(warn, target, to = addresses.join(", "), cause, "deferred recipients will not get the mail");
 }
 
 impl LogWriter {

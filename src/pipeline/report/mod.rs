@@ -38,10 +38,7 @@ use crate::{
     state::nflog::{AlertHash, LogEntry, LogKey},
 };
 
-pub(crate) use self::{
-    log::{deferred_mail_dropped, deferred_mail_failed, deferred_mail_sent},
-    spans::log_write_span,
-};
+pub(crate) use self::spans::log_write_span;
 
 pub(crate) struct Reporter {
     clock: Clock,

@@ -103,8 +103,6 @@ pub(crate) struct IntegrationInfo {
     pub is_watched: bool,
     /// The configured `timeout` of a request; zero if the integration has none.
     pub timeout: Duration,
-    /// The host and port of the SMTP server; `None` if the integration sends no mail.
-    pub mail_server: Option<String>,
     pub settings_hash: u64,
     pub latencies: Mutex<LatencyWindow>,
     pub counters: Arc<Counters>,
@@ -245,7 +243,6 @@ impl IntegrationInfo {
             send_resolved: integration.send_resolved,
             is_watched: watches.has(&receiver.name, kind),
             timeout: integration.timeout.unwrap_or_default(),
-            mail_server: integration.mail_server.clone(),
             settings_hash: integration.settings_hash,
             latencies: Mutex::default(),
         }

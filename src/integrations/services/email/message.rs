@@ -3,7 +3,7 @@
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
 //! filters may depend on it. Template and address errors are found here, before connecting.
 
-use std::{borrow::Cow, collections::HashMap, fmt::Write, sync::Arc};
+use std::{borrow::Cow, fmt::Write, sync::Arc};
 
 use chrono::{DateTime, FixedOffset, Offset as _, Utc};
 use sha2::{Digest, Sha256};
@@ -51,8 +51,6 @@ pub(super) enum MessageError {
     Address { what: &'static str, source: AddressError },
     #[error("must be exactly one 'from' address (got: {0})")]
     Senders(usize),
-    #[error("'to' no longer lists the deferred addresses")]
-    NoLongerListed,
 }
 
 /// The inputs for composing a mail, besides its settings.
@@ -75,7 +73,7 @@ pub(super) fn compose(
     let writer = Writer { config, inputs, data: inputs.notification.template_data(), part_bytes };
 
     let from = writer.addresses("from", &config.from)?;
-    let to = writer.recipients()?;
+    let to = writer.addresses("to", &config.to)?;
     let [from] = <[Address; 1]>::try_from(from).map_err(|list| MessageError::Senders(list.len()))?;
 
     let mut text = String::new();
@@ -140,19 +138,6 @@ impl Writer<'_> {
         let text = self.text(&format!("'{what}'"), template)?;
         // A template often ends with a line break.
         parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
-    }
-
-    /// Returns the recipients for the envelope. A deferred address is among them only if `to` still lists it.
-    fn recipients(&self) -> Result<Vec<Address>, MessageError> {
-        let configured = self.addresses("to", &self.config.to)?;
-        let only_to = &self.inputs.notification.only_to;
-        if only_to.is_empty() {
-            return Ok(configured);
-        }
-
-        let mut by_text: HashMap<_, _> = configured.into_iter().map(|to| (to.for_smtp(true).to_string(), to)).collect();
-        let left: Vec<_> = only_to.iter().filter_map(|text| by_text.remove(text)).collect();
-        if left.is_empty() { Err(MessageError::NoLongerListed) } else { Ok(left) }
     }
 
     /// Appends the configured headers to `out`, followed by the default and generated ones.

@@ -5,6 +5,7 @@
 
 mod address;
 mod auth;
+mod deferrals;
 mod encode;
 mod message;
 mod replies;
@@ -262,10 +263,6 @@ impl Settings for EmailConfig {
         self.headers.extend(defaults);
     }
 
-    fn mail_server(&self) -> Option<String> {
-        Some(format!("{}:{}", self.smarthost.host, self.smarthost.port))
-    }
-
     fn deprecation(&self) -> Option<&'static str> {
         let uses_password =
             self.auth_oauth2.is_none() && self.auth_password.or_file(&self.auth_password_file).is_some();
@@ -308,7 +305,8 @@ impl Email {
             return Err(self.dry_run_report(&message));
         }
 
-        self.deliver_or_shorten(message, notification).await
+        self.deliver_or_shorten(message, notification).await?;
+        Ok(Receipt::default())
     }
 
     /// Delivers `message`. While the server refuses it as too large, composes and sends a smaller one, if that is
@@ -317,12 +315,9 @@ impl Email {
         &self,
         mut message: message::Message,
         notification: &Notification,
-    ) -> Result<Receipt, NotifyError> {
+    ) -> Result<(), NotifyError> {
         for _ in 0..SHORTENED_MAX {
-            let failure = match self.deliver(&message, notification).await {
-                Ok(receipt) => return Ok(receipt),
-                Err(failure) => failure,
-            };
+            let Err(failure) = self.deliver(&message, notification).await else { return Ok(()) };
             let Some(bytes_max) = failure.bytes_max(message.text.len()) else { return Err(failure.into()) };
 
             let shorter = self.compose(notification, Some(bytes_max))?;
@@ -364,7 +359,7 @@ impl Email {
     /// Sends `message`. If a content filter may have refused the mail, resends it unchanged after short waits. A
     /// temporary fault looks the same, and then no simplified fallback mail is needed. Nothing is resent once the
     /// fallback mails have been tried, or if `message` is one of them.
-    async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<Receipt, smtp::Failure> {
+    async fn deliver(&self, message: &message::Message, notification: &Notification) -> Result<(), smtp::Failure> {
         let mailer = self.mailer();
         if notification.form == Form::Configured && !notification.has_tried_forms {
             for wait in WAITS_AFTER_REFUSAL {

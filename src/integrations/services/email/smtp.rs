@@ -22,12 +22,13 @@ use tokio::{task::spawn_blocking, time::timeout};
 use super::{
     EmailConfig,
     auth::{AuthError, Mechanism},
+    deferrals::is_transient,
     message::Message,
     replies,
     wire::Transport,
 };
 use crate::{
-    integrations::{BodySent, Degradation, FailureReason, Notification, NotifyError, Progress, Receipt},
+    integrations::{BodySent, Degradation, FailureReason, Notification, NotifyError, Progress},
     net::{
         http_client::{self, Dialer, Preparation, Step, TokenSource},
         tls::ServerName,
@@ -57,8 +58,8 @@ pub(super) struct Failure {
     /// Whether the mail's content, or part of it, had been written to the server when the failure occurred.
     sent: bool,
     is_refused_password: bool,
-    /// Whether the cause is that the server has deferred one of several recipients.
-    is_deferral: bool,
+    /// The index of the recipient whose deferral is the cause; `None` if the failure has another cause.
+    deferred_index: Option<usize>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -81,7 +82,7 @@ enum Cause {
 
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
-        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false, is_deferral: false }
+        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false, deferred_index: None }
     }
 
     /// Returns a failure that is not retried, because a retry would fail in the same way.
@@ -90,11 +91,11 @@ impl Failure {
     }
 
     fn progress(&self) -> Progress {
-        match &self.cause {
+        match (&self.cause, self.deferred_index) {
             _ if self.is_refused_password => Progress::LoginRefused,
-            Cause::Reply { text, .. } if self.is_deferral && is_transient(text) => Progress::Throttled,
-            _ if self.is_deferral => Progress::Deferred,
-            Cause::Reply { .. } | Cause::TooLarge(_) => Progress::Refused,
+            (Cause::Reply { text, .. }, Some(index)) if is_transient(text) => Progress::Throttled(index),
+            (_, Some(index)) => Progress::Deferred(index),
+            (Cause::Reply { .. } | Cause::TooLarge(_), None) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
             _ => Progress::NotSent,
         }
@@ -140,17 +141,6 @@ impl Failure {
     fn is_connection_usable(&self) -> bool {
         matches!(self.cause, Cause::Reply { .. } | Cause::Client(_) | Cause::TooLarge(_))
     }
-}
-
-/// Whether the text of `reply` names greylisting or a rate limit. The code is not enough to tell, because it also stands
-/// for lasting faults, such as `4.7.1` for a denied relay.
-fn is_transient(reply: &str) -> bool {
-    const WORDS: [&str; 7] = ["greylist", "graylist", "throttl", " rate", "too many", "too quickly", "too fast"];
-    let reply = format!(" {reply}").to_ascii_lowercase().replace("-list", "list");
-
-    // The class 4.7 is a policy, and 4.5.3 means that this mail has too many recipients (RFC 3463).
-    let is_transient_policy = reply.contains(" 4.7.") && reply.contains("try again");
-    is_transient_policy || (WORDS.iter().any(|word| reply.contains(word)) && !reply.contains(" 4.5.3"))
 }
 
 impl From<Failure> for NotifyError {
@@ -213,7 +203,7 @@ impl Mailer<'_> {
 
     /// Sends `message` to the configured server. Sets the notification's [`BodySent`] once only the final reply is
     /// outstanding.
-    pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<Receipt, Failure> {
+    pub(super) async fn deliver(&self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         let preparation = Preparation::begin();
         let mut session = Session::open(self, &notification.body_sent).await?;
         let outcome = session.exchange(message, notification, preparation).await;
@@ -316,7 +306,7 @@ impl<'a> Session<'a> {
         message: &Message,
         notification: &Notification,
         preparation: Preparation,
-    ) -> Result<Receipt, Failure> {
+    ) -> Result<(), Failure> {
         self.greet_and_starttls().await?;
         if let Some(bytes_max) = self.server.bytes_max
             && message.text.len() > bytes_max
@@ -325,9 +315,8 @@ impl<'a> Session<'a> {
         }
 
         self.authenticate().await?;
-        let deferred = self.envelope(message, notification).await?;
-        self.message(message, preparation).await?;
-        Ok(Receipt { deferred, ..Receipt::default() })
+        self.envelope(message, notification).await?;
+        self.message(message, preparation).await
     }
 
     async fn greeting(&mut self) -> Result<(), Failure> {
@@ -459,8 +448,7 @@ impl<'a> Session<'a> {
         positive(Ok(reply)).map(drop).map_err(failed)
     }
 
-    /// Sends MAIL and RCPT. Returns the addresses that are left for a later mail.
-    async fn envelope(&mut self, message: &Message, notification: &Notification) -> Result<Vec<String>, Failure> {
+    async fn envelope(&mut self, message: &Message, notification: &Notification) -> Result<(), Failure> {
         // The next server may not have SMTPUTF8, so it is used only for addresses that need it.
         let utf8 = self.server.utf8 && message.to.iter().chain([&message.from]).any(|address| !address.is_ascii());
         let mut parameters = Vec::new();
@@ -478,57 +466,41 @@ impl<'a> Session<'a> {
         self.recipients(message, utf8, notification).await
     }
 
-    /// Sends RCPT for each recipient, and returns the addresses that are left for a later mail. One recipient must not
-    /// block the mail for the others, so a permanently refused one (5xx) is left out at once. A deferred one (4xx) is
-    /// left out only if the mail cannot wait.
+    /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a permanently refused
+    /// one (5xx) is left out at once. A deferred one (4xx) is left out only when the mail gives up waiting.
     ///
     /// Until then an attempt ends at its first deferral, as Alertmanager's does. Offering the remaining recipients
-    /// would start their greylisting delays sooner, but can use up a server's limit of offers and so lose mail. For the
-    /// same reason, the later mail to the deferred recipients makes no offer after a deferral.
-    async fn recipients(
-        &mut self,
-        message: &Message,
-        utf8: bool,
-        notification: &Notification,
-    ) -> Result<Vec<String>, Failure> {
+    /// would start their greylisting delays sooner, but can use up a server's limit of offers and so lose the mail.
+    async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
         const STEP: &str = "send RCPT command";
 
-        let mut recipients = message.to.iter();
-        let mut has_accepted = false;
         let mut left_out = Vec::new();
-        let mut deferred = Vec::new();
-        for to in recipients.by_ref() {
+        let mut gives_up = false;
+        for (index, to) in message.to.iter().enumerate() {
             let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
-            let Err(cause) = positive(reply) else {
-                has_accepted = true;
-                continue;
-            };
+            let Err(cause) = positive(reply) else { continue };
 
-            let to = to.for_smtp(true).to_string();
+            let to = to.for_smtp(true);
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
                 // With 421 the server closes the connection, whatever the address is.
                 Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
-                    if !notification.cannot_wait {
+                    gives_up = gives_up || notification.gives_up_on(index);
+                    if !gives_up {
                         let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
-                        return Err(Failure { is_deferral: true, ..failure });
+                        return Err(Failure { deferred_index: Some(index), ..failure });
                     }
-                    deferred.push(to.clone());
                     "deferred"
                 }
                 _ => return Err(Failure::new(STEP, cause)),
             };
             left_out.push((to, verdict, Failure::new(STEP, cause)));
-
-            if !deferred.is_empty() && !notification.only_to.is_empty() {
-                break;
-            }
         }
 
-        if !has_accepted && let Some((_, _, failure)) = left_out.pop() {
-            // The first mail leaves a refused address out for good, and so does the later one.
-            let retry = notification.only_to.is_empty() || !deferred.is_empty();
-            return Err(Failure { retry, ..failure });
+        if left_out.len() == message.to.len()
+            && let Some((_, _, failure)) = left_out.pop()
+        {
+            return Err(failure);
         }
 
         for (to, verdict, failure) in left_out {
@@ -536,9 +508,7 @@ impl<'a> Session<'a> {
                 "a recipient is {verdict}: the mail goes to the others");
             message.degradations.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
         }
-
-        let not_offered = recipients.map(|to| to.for_smtp(true).to_string());
-        Ok(not_offered.chain(deferred).collect())
+        Ok(())
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {

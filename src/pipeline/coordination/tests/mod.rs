@@ -107,7 +107,7 @@ impl Notifier for PagerClient {
             let failure = match behaviour {
                 Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
                 Behaviour::Refuse | Behaviour::RefuseAfter(_) => Some((Progress::Refused, true)),
-                Behaviour::DeferOne if !n.cannot_wait => Some((Progress::Deferred, true)),
+                Behaviour::DeferOne if !n.gives_up_on(0) => Some((Progress::Deferred(0), true)),
                 Behaviour::RefuseForGood => Some((Progress::Refused, false)),
                 Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
                 _ => None,

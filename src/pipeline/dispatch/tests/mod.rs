@@ -1,7 +1,6 @@
 //! Behaviour of dispatch and delivery in virtual time.
 
 mod convergence;
-mod deferred_mails;
 mod delivery;
 mod fixtures;
 mod lifecycle;

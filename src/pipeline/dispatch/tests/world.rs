@@ -44,8 +44,6 @@ pub enum Answer {
     DeferOne,
     /// A mail server greylists one of several addresses.
     GreylistOne,
-    /// A mail server accepts the mail for all addresses but these, which it defers.
-    AcceptExcept(&'static [&'static str]),
     Hang,
     Panic,
 }
@@ -62,7 +60,6 @@ pub struct Received {
     pub is_new_incident: bool,
     pub alerts: Vec<Alert>,
     pub known: Vec<bool>,
-    pub only_to: Vec<String>,
 }
 
 /// A mock integration that records its requests and answers them from a script.
@@ -148,7 +145,6 @@ impl Notifier for Hook {
             is_new_incident: n.is_new_incident,
             alerts: n.alerts.clone(),
             known: n.known.clone(),
-            only_to: n.only_to.clone(),
         };
 
         let refuses = self.refuses(&received);
@@ -159,7 +155,7 @@ impl Notifier for Hook {
         };
 
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
-        let answer = if matches!(answer, Answer::DeferOne | Answer::GreylistOne) && n.cannot_wait {
+        let answer = if matches!(answer, Answer::DeferOne | Answer::GreylistOne) && n.gives_up_on(0) {
             Answer::Accept
         } else {
             answer
@@ -188,9 +184,6 @@ impl Hook {
     async fn answer(&self, answer: Answer) -> Result<Receipt, NotifyError> {
         match answer {
             Answer::Accept => Ok(Receipt::default()),
-            Answer::AcceptExcept(addresses) => {
-                Ok(Receipt { deferred: addresses.iter().map(ToString::to_string).collect(), ..Receipt::default() })
-            }
             Answer::AcceptAfter(seconds) | Answer::ConfirmAfter(seconds) => {
                 tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
                 Ok(Receipt::default())
@@ -201,8 +194,8 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
-            Answer::GreylistOne => Err(NotifyError { progress: Progress::Throttled, ..refused(503, None) }),
-            Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred, ..refused(503, None) }),
+            Answer::GreylistOne => Err(NotifyError { progress: Progress::Throttled(0), ..refused(503, None) }),
+            Answer::DeferOne => Err(NotifyError { progress: Progress::Deferred(0), ..refused(503, None) }),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),
         }

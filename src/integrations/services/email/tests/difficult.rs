@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    integrations::{Notification, Notifier as _, Progress, services::email::EmailConfig},
+    integrations::{AwaitedRecipient, Notification, Notifier as _, Progress, services::email::EmailConfig},
     net::{
         http_client::tests::support::{Answer, Server as TokenServer},
         settings::{http::OAuth2, values::UrlText},
@@ -214,85 +214,68 @@ async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another
         let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
         assert_eq!(error, expected.err().map(|message| (message, true)));
         assert_eq!(notification.degradations.text().as_deref(), expected.ok());
-        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred), !cannot_wait);
+        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred(1)), !cannot_wait);
         let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
         assert_eq!(reaches_bob, expected.is_ok());
     }
 }
 
 #[tokio::test]
-async fn only_the_attempt_that_ends_the_wait_makes_offers_after_a_deferral() {
+async fn an_attempt_ends_at_its_first_deferral_unless_the_wait_for_that_recipient_is_over() {
     const GREY: &str = "450 4.2.0 Greylisted";
-    const GONE: &str = "550 unknown";
     const OK: &str = "250 ok";
-    let addresses = |names: &str| names.chars().map(|name| format!("{name}@example.org")).collect::<Vec<_>>();
+    let waiting = |index| Some(AwaitedRecipient { index, is_overdue: false });
+    let overdue = |index| Some(AwaitedRecipient { index, is_overdue: true });
 
-    for (replies, cannot_wait, only_to, offered, deferred_or_retry) in [
-        ([GREY, GREY, GREY, GREY], false, "", "a", Err(true)),
-        ([OK, GREY, OK, GREY], false, "", "ab", Err(true)),
-        ([OK, GREY, OK, GREY], true, "", "abcd", Ok("bd")),
-        ([GONE, GREY, OK, OK], true, "", "abcd", Ok("b")),
-        ([OK, OK, OK, OK], true, "db", "db", Ok("")),
-        ([OK, GREY, OK, OK], true, "bcd", "b", Err(true)),
-        ([OK, OK, GREY, OK], true, "bcd", "bc", Ok("dc")),
-        ([OK, GONE, OK, OK], true, "bc", "bc", Ok("")),
-        ([OK, GONE, GREY, OK], true, "bcd", "bc", Err(true)),
-        ([OK, GONE, GONE, OK], true, "bc", "bc", Err(false)),
-        ([GONE, GONE, GONE, GONE], true, "", "abcd", Err(true)),
-        ([OK, OK, OK, OK], true, "xb", "b", Ok("")),
-        ([OK, OK, OK, OK], true, "x", "", Err(false)),
+    for (replies, awaited_recipient, offers, deferred) in [
+        ([GREY, GREY, GREY, GREY], None, 1, Some(0)),
+        ([OK, GREY, GREY, GREY], None, 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(1), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(2), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], waiting(0), 2, Some(1)),
+        ([OK, GREY, GREY, GREY], overdue(0), 2, Some(1)),
+        (["550 unknown", GREY, OK, OK], overdue(0), 2, Some(1)),
+        ([OK, GREY, GREY, OK], overdue(1), 4, None),
+        ([OK, GREY, GREY, OK], overdue(2), 4, None),
     ] {
         let stages = ["RCPT TO:<a@", "RCPT TO:<b@", "RCPT TO:<c@", "RCPT TO:<d@"];
         let acts = stages.into_iter().zip(replies.map(say)).collect();
         let server = Server::start(Script { acts, ..Script::default() }).await;
-        let to = addresses("abcd").join(", ");
+        let to = "a@example.org, b@example.org, c@example.org, d@example.org".into();
         let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-        let notification = Notification { cannot_wait, only_to: addresses(only_to), ..notification("api") };
 
-        let outcome = email(config).notify(&notification).await;
+        let outcome = email(config).notify(&Notification { awaited_recipient, ..notification("api") }).await;
 
-        let outcome = outcome.map(|receipt| receipt.deferred).map_err(|error| error.retry);
-        let case = format!("{replies:?}, {cannot_wait}, {only_to:?}");
+        let case = format!("{replies:?} after {awaited_recipient:?}");
         let received = server.received();
-        let offers = received.iter().filter_map(|line| line.strip_prefix("RCPT TO:<")?.strip_suffix('>'));
-        assert_eq!(outcome, deferred_or_retry.map(addresses), "{case}");
-        assert_eq!(offers.collect::<Vec<_>>(), addresses(offered), "{case}");
-        assert_eq!(received.contains(&"DATA".to_owned()), deferred_or_retry.is_ok(), "{case}");
+        assert_eq!(outcome.err().map(|error| error.progress), deferred.map(Progress::Throttled), "{case}");
+        assert_eq!(received.iter().filter(|line| line.starts_with("RCPT")).count(), offers, "{case}");
+        assert_eq!(received.contains(&"DATA".to_owned()), deferred.is_none(), "{case}");
     }
 }
 
 #[tokio::test]
-async fn an_unusual_address_is_offered_again_exactly_as_it_was_deferred() {
-    for address in [r#""a, b"@example.org"#, r#""a\"{{b}}"@example.org"#, "Ann <ann@[127.0.0.1]>", "ann@bücher.example"]
-    {
-        let acts = vec![("RCPT TO:<ok@", say("250 ok")), ("RCPT", say("451 later"))];
-        let server = Server::start(Script { acts, ..Script::default() }).await;
-        let to = format!("ok@example.org, {}", address.replace("{{", r#"{{ "{{" }}"#));
-        let email = email(EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() });
-
-        let first = Notification { cannot_wait: true, ..notification("api") };
-        let only_to = email.notify(&first).await.unwrap().deferred;
-        email.notify(&Notification { only_to, ..first }).await.unwrap_err();
-
-        let offers: Vec<_> = server.received().into_iter().filter(|line| line.starts_with("RCPT")).collect();
-        assert!(matches!(&offers[..], [_, deferred, again] if deferred == again), "{offers:?}");
-    }
-}
-
-#[tokio::test]
-async fn only_greylisting_and_rate_limits_are_reported_as_throttled() {
+async fn only_greylisting_rate_limits_and_temporary_faults_are_reported_as_throttled() {
     for (reply, expected) in [
-        ("450 4.2.0 Greylisted", Progress::Throttled),
-        ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled),
-        ("451 Rate limit reached", Progress::Throttled),
-        ("450 You are grey-listed", Progress::Throttled),
-        ("451 4.7.1 Try again later", Progress::Throttled),
-        ("451 Temporary local problem - please try later", Progress::Deferred),
-        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Deferred),
-        ("452 4.2.2 Mailbox full, try again later", Progress::Deferred),
-        ("450 4.1.1 unverified address: Address verification in progress", Progress::Deferred),
-        ("452 4.5.3 Too many recipients", Progress::Deferred),
-        ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred),
+        ("450 4.2.0 Greylisted", Progress::Throttled(0)),
+        ("450 4.2.1 this user is receiving mail too quickly", Progress::Throttled(0)),
+        ("451 Rate limit reached", Progress::Throttled(0)),
+        ("450 You are grey-listed", Progress::Throttled(0)),
+        ("451 4.7.1 Try again later", Progress::Throttled(0)),
+        ("451 Temporary local problem - please try later", Progress::Throttled(0)),
+        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", Progress::Throttled(0)),
+        ("452 4.2.2 Mailbox full, try again later", Progress::Deferred(0)),
+        ("452 4.2.2 Mailbox temporarily over quota", Progress::Deferred(0)),
+        ("452 Mailbox temporarily over quota.", Progress::Deferred(0)),
+        ("450 4.2.1 Mailbox temporarily disabled", Progress::Deferred(0)),
+        ("450 4.2.1 Temporarily unavailable", Progress::Deferred(0)),
+        ("450 Account temporarily suspended", Progress::Deferred(0)),
+        ("452 Temporarily over-quota", Progress::Deferred(0)),
+        ("452 Temporary failure: user has exceeded storage allocation", Progress::Deferred(0)),
+        ("451 Temporary failure [4.2.2]", Progress::Deferred(0)),
+        ("450 4.1.1 unverified address: Address verification in progress", Progress::Deferred(0)),
+        ("452 4.5.3 Too many recipients", Progress::Deferred(0)),
+        ("454 4.7.1 <ann@corporate.example>: Relay access denied", Progress::Deferred(0)),
     ] {
         let server = Server::start(Script { acts: vec![("RCPT TO:<ann@", say(reply))], ..Script::default() }).await;
         let to = "ann@example.org, bob@example.org".into();

@@ -90,7 +90,7 @@ fn notification(job: &str) -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        only_to: Vec::new(),
+        awaited_recipient: None,
         cannot_wait: false,
         body_sent: BodySent::default(),
         memory_budget: usize::MAX,
