@@ -19,8 +19,8 @@ pub use chat::Pacers;
 use chat::{dingtalk, feishu, googlechat, matrix, wecom};
 pub use common::inherit::Shared;
 pub use notification::{
-    AwaitedRecipient, BodySent, Cut, Degradation, Degradations, FailureReason, Form, Notification, Notifier,
-    NotifyError, NotifyFuture, Progress, Reason, Receipt, ReceiverData, ReceiverValue,
+    AwaitedRecipient, BodySent, Cut, DeferralCause, DeferredRecipient, Degradation, Degradations, FailureReason, Form,
+    Notification, Notifier, NotifyError, NotifyFuture, Progress, Reason, Receipt, ReceiverData, ReceiverValue,
 };
 pub use registry::{GlobalKeys, IntegrationConfig, Settings};
 

@@ -123,6 +123,29 @@ pub struct AwaitedRecipient {
     pub index: usize,
     /// Whether the wait for the recipient has run out.
     pub is_overdue: bool,
+    /// Whether the attempt goes on past deferred recipients, up to the next accepted one. That shows whether the mail
+    /// could go to anybody, and starts the greylisting delays of those recipients.
+    pub looks_ahead: bool,
+}
+
+/// The first recipient that a mail server has deferred (4xx) in one attempt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeferredRecipient {
+    /// The recipient's index in the mail's list of recipients.
+    pub index: usize,
+    pub cause: DeferralCause,
+    /// Whether the attempt has looked ahead, and the server has accepted another recipient.
+    pub holds_others: bool,
+}
+
+/// What a mail server's reply gives as the cause of a deferral.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeferralCause {
+    /// Greylisting or a rate limit.
+    Throttling,
+    /// A fault that the server calls temporary, and that is not the mailbox's.
+    TemporaryFault,
+    Other,
 }
 
 /// Which texts a message is sent with: the configured ones, or one of two plainer fallbacks. If a service refuses the
@@ -449,11 +472,8 @@ pub enum Progress {
     NotSent,
     /// A mail server rejected the password. Many further attempts could lock the account.
     LoginRefused,
-    /// A mail server deferred one of several recipients with a 4xx reply. The value is that recipient's index.
-    Deferred(usize),
-    /// Like [`Progress::Deferred`], but the reply names a passing cause: greylisting, a rate limit or a temporary
-    /// fault.
-    Throttled(usize),
+    /// A mail server deferred one of several recipients with a 4xx reply.
+    Deferred(DeferredRecipient),
     /// The receiver rejected the message.
     Refused,
     /// The receiver may have accepted the message: the connection timed out or broke after the message was written.

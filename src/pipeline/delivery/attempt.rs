@@ -81,6 +81,10 @@ pub(crate) struct Request {
     pub has_suspended: bool,
     /// Whether the message has nothing that the last flush wanted to send, only alerts that began since.
     pub is_early: bool,
+    /// Whether this is the last attempt to send a held mail's muted alerts.
+    pub is_last_before_mute: bool,
+    /// How many notifications the notification log had counted before this one.
+    pub log_count: u64,
     pub requested_at: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
@@ -209,6 +213,8 @@ impl Request {
             posted_elsewhere: content.posted_elsewhere,
             has_suspended: content.has_suspended,
             is_early: content.is_early,
+            is_last_before_mute: content.is_last_before_mute,
+            log_count: content.log_count(),
             requested_at,
             began,
             episode,

@@ -1,44 +1,74 @@
 //! How long a mail is retried for a recipient that the mail server defers, before it goes to the others only. Pure.
+//!
+//! The *first wait* counts from the mail's first deferral. After it, the mail goes on waiting only while the deferral
+//! seems to pass. If the server accepts another recipient then, the mail is *held*: only this wait keeps it from that
+//! recipient.
 
 use tokio::time::Instant;
 
 use crate::{
     base::durations::{RECIPIENT_WAIT, THROTTLED_RECIPIENT_WAIT},
-    integrations::{AwaitedRecipient, Progress},
+    integrations::{AwaitedRecipient, DeferralCause, Progress},
 };
 
 /// The wait for a deferred recipient.
 #[derive(Clone, Copy)]
 pub(crate) struct Deferral {
+    first_wait: Wait,
     /// The highest index of a recipient at which an attempt has met its first deferral.
     index: usize,
-    /// When an attempt first got that far.
+    /// The wait for that recipient, from when an attempt first got that far.
+    wait: Wait,
+    is_held: bool,
+}
+
+#[derive(Clone, Copy)]
+struct Wait {
     since: Instant,
     until: Instant,
 }
 
+impl Wait {
+    /// Lengthens the wait to what a reply has earned. No reply shortens it.
+    fn extend(&mut self, is_long: bool) {
+        let length = if is_long { THROTTLED_RECIPIENT_WAIT } else { RECIPIENT_WAIT };
+        self.until = self.until.max(self.since + length);
+    }
+}
+
 impl Deferral {
     /// Returns the wait after an attempt has failed with `progress`. An attempt that gets further in the list than all
-    /// before it begins a new wait, because a server counts each recipient's delay from its first offer. No reply
-    /// shortens a wait.
+    /// before it begins a new wait, because a server counts each recipient's delay from its first offer.
     pub fn after(earlier: Option<Self>, progress: Progress, now: Instant) -> Option<Self> {
-        let (index, wait) = match progress {
-            Progress::Deferred(index) => (index, RECIPIENT_WAIT),
-            Progress::Throttled(index) => (index, THROTTLED_RECIPIENT_WAIT),
-            _ => return earlier,
-        };
+        let Progress::Deferred(recipient) = progress else { return earlier };
+        let index = recipient.index;
+        let from_now = Wait { since: now, until: now };
+        let mut deferral = earlier.unwrap_or(Deferral { first_wait: from_now, index, wait: from_now, is_held: false });
 
-        let mut deferral = earlier.unwrap_or(Deferral { index, since: now, until: now });
+        if now <= deferral.first_wait.until {
+            deferral.first_wait.extend(recipient.cause == DeferralCause::Throttling);
+        }
+
         if index > deferral.index {
             deferral.index = index;
-            deferral.since = now;
+            deferral.wait.since = now;
         }
-        deferral.until = deferral.until.max(deferral.since + wait);
+        deferral.wait.extend(recipient.cause != DeferralCause::Other);
+
+        deferral.is_held |= recipient.holds_others;
         Some(deferral)
     }
 
+    pub fn is_held(self) -> bool {
+        self.is_held
+    }
+
     pub fn recipient(self, now: Instant) -> AwaitedRecipient {
-        AwaitedRecipient { index: self.index, is_overdue: now >= self.until }
+        AwaitedRecipient {
+            index: self.index,
+            is_overdue: now >= self.wait.until,
+            looks_ahead: now >= self.first_wait.until && !self.is_held,
+        }
     }
 }
 
@@ -46,29 +76,52 @@ impl Deferral {
 mod tests {
     use std::time::Duration;
 
-    use super::{Progress::*, *};
-    use crate::base::clock::Clock;
+    use super::{DeferralCause::*, *};
+    use crate::{base::clock::Clock, integrations::DeferredRecipient};
+
+    fn deferred(index: usize, cause: DeferralCause) -> Progress {
+        Progress::Deferred(DeferredRecipient { index, cause, holds_others: false })
+    }
 
     #[test]
     fn a_later_recipient_gets_a_new_wait_and_no_reply_shortens_one() {
         let start = Clock::system().monotonic();
         let at = |second| start + Duration::from_secs(second);
 
-        for (replies, index, end) in [
-            (&[(0, Deferred(0)), (50, Deferred(0))][..], 0, 60),
-            (&[(0, Deferred(0)), (50, Throttled(0))], 0, 600),
-            (&[(0, Deferred(0)), (50, Deferred(1))], 1, 110),
-            (&[(0, Throttled(0)), (300, Throttled(2))], 2, 900),
-            (&[(0, Throttled(0)), (300, Deferred(1))], 1, 600),
-            (&[(0, Deferred(2)), (30, Deferred(1)), (50, Deferred(2))], 2, 60),
-            (&[(0, Refused), (30, Deferred(1)), (50, NotSent)], 1, 90),
+        for (replies, index, first_end, end) in [
+            (&[(0, deferred(0, Other)), (50, deferred(0, Other))][..], 0, 60, 60),
+            (&[(0, deferred(0, Other)), (50, deferred(0, Throttling))], 0, 600, 600),
+            (&[(0, deferred(0, Other)), (50, deferred(1, Other))], 1, 60, 110),
+            (&[(0, deferred(0, TemporaryFault))], 0, 60, 600),
+            (&[(0, deferred(0, TemporaryFault)), (70, deferred(0, Throttling))], 0, 60, 600),
+            (&[(0, deferred(0, Throttling)), (300, deferred(2, Throttling))], 2, 600, 900),
+            (&[(0, deferred(0, Throttling)), (300, deferred(1, Other))], 1, 600, 600),
+            (&[(0, deferred(2, Other)), (30, deferred(1, Other)), (50, deferred(2, Other))], 2, 60, 60),
+            (&[(0, Progress::Refused), (30, deferred(1, Other)), (50, Progress::NotSent)], 1, 90, 90),
         ] {
             let deferral = replies
                 .iter()
                 .fold(None, |earlier, &(second, progress)| Deferral::after(earlier, progress, at(second)));
 
-            let found = [end - 1, end].map(|second| deferral.unwrap().recipient(at(second)));
-            assert_eq!(found, [false, true].map(|is_overdue| AwaitedRecipient { index, is_overdue }), "{replies:?}");
+            for second in [first_end - 1, first_end, end - 1, end] {
+                let expected = AwaitedRecipient { index, is_overdue: second >= end, looks_ahead: second >= first_end };
+                assert_eq!(deferral.unwrap().recipient(at(second)), expected, "{replies:?} at {second}");
+            }
         }
+    }
+
+    #[test]
+    fn a_held_mail_stays_held_and_looks_ahead_no_more() {
+        let start = Clock::system().monotonic();
+        let later = start + Duration::from_secs(70);
+        let holds = Progress::Deferred(DeferredRecipient { index: 0, cause: TemporaryFault, holds_others: true });
+
+        let waiting = Deferral::after(None, deferred(0, TemporaryFault), start);
+        let held = Deferral::after(waiting, holds, later);
+        let still_held = Deferral::after(held, deferred(1, Other), later);
+
+        let found = [waiting, held, still_held].map(Option::unwrap);
+        assert_eq!(found.map(Deferral::is_held), [false, true, true]);
+        assert_eq!(found.map(|deferral| deferral.recipient(later).looks_ahead), [true, false, false]);
     }
 }

@@ -17,6 +17,7 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
+    deferral::Deferral,
     episodes::Episodes,
     failed_first_attempts::FailedFirstAttempts,
     refusals::Refusals,
@@ -521,7 +522,9 @@ impl Deliveries {
         let position = self.peer.position();
         let peers = position.others.min(PEERS_COUNTED_MAX);
         let nodes = if has_new_firing && retry::allows_fast_retry(&failure.error) { 1 + peers } else { 1 };
-        let back_off = BackOff { longest: retry::longest_wait(interval), nodes };
+        let is_held = Deferral::after(attempt.deferral, failure.error.progress, now).is_some_and(Deferral::is_held);
+        let longest = if is_held { retry::longest_wait_of_held_mail(interval) } else { retry::longest_wait(interval) };
+        let back_off = BackOff { longest, nodes };
 
         let peer_failures = self.peer.peer_attempts(key, log_count).failures;
         delivery.on(Event::Failed { failure, peer_failures, back_off, random: self.random.unit_f64() }, now);

@@ -115,7 +115,7 @@ impl SendStage {
 
     /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
     /// to the accepted recipients. This happens at what may be the last chance to report that a now resolved alert had
-    /// fired.
+    /// fired, and at the last chance before a mute.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
@@ -123,7 +123,8 @@ impl SendStage {
 
         // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
         // peer.
-        content.has_past_firing && retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end)
+        let retries_run_out = || retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
+        content.is_last_before_mute || (content.has_past_firing && retries_run_out())
     }
 
     /// Records that the request to the integration begins. Returns a summary of the request and the signal that cancels

@@ -80,7 +80,7 @@ impl Flusher {
             member.note_muting(snapshot);
         }
         for pending in &mut state.pending {
-            pending.undelivered.follow_mutes(&found.snapshots);
+            pending.follow_mutes(&found.snapshots);
         }
         self.reporter.evaluated(state, &found);
 
@@ -130,8 +130,13 @@ impl Flusher {
     }
 
     fn is_due(&self, state: &GroupState, found: &Evaluation, integration_entry: &IntegrationEntry) -> bool {
-        let undelivered = state.pending(&integration_entry.key).map(|pending| &pending.undelivered);
-        let dedup = Dedup::new(integration_entry.entry.as_deref(), undelivered, found.now);
+        let pending = state.pending(&integration_entry.key);
+        let entry = integration_entry.entry.as_deref();
+        if pending.is_some_and(|pending| pending.unsent_held_mail(entry).is_some()) {
+            return true;
+        }
+
+        let dedup = Dedup::new(entry, pending.map(|pending| &pending.undelivered), found.now);
         let settings = content::dedup_settings(&state.route, &integration_entry.integration);
 
         let (reason, _) = self.composer.reason(state, found, &dedup, settings);

@@ -21,14 +21,15 @@ use tokio::{task::spawn_blocking, time::timeout};
 
 use super::{
     EmailConfig,
+    address::Address,
     auth::{AuthError, Mechanism},
-    deferrals::is_transient,
+    deferrals,
     message::Message,
     replies,
     wire::Transport,
 };
 use crate::{
-    integrations::{BodySent, Degradation, FailureReason, Notification, NotifyError, Progress},
+    integrations::{BodySent, DeferredRecipient, Degradation, FailureReason, Notification, NotifyError, Progress},
     net::{
         http_client::{self, Dialer, Preparation, Step, TokenSource},
         tls::ServerName,
@@ -45,6 +46,7 @@ const MESSAGE_MAX: Duration = Duration::from_mins(10);
 /// Postfix's postscreen delays the greeting by 6 s, and some servers by a little more.
 const GREETING_USUAL: Duration = Duration::from_secs(20);
 const TLS_HINT: &str = "if it expects TLS from the first byte, set force_implicit_tls";
+const RCPT_STEP: &str = "send RCPT command";
 /// The timeout for QUIT, which runs in the background.
 const QUIT_MAX: Duration = Duration::from_secs(10);
 
@@ -58,8 +60,8 @@ pub(super) struct Failure {
     /// Whether the mail's content, or part of it, had been written to the server when the failure occurred.
     sent: bool,
     is_refused_password: bool,
-    /// The index of the recipient whose deferral is the cause; `None` if the failure has another cause.
-    deferred_index: Option<usize>,
+    /// The recipient whose deferral is the cause; `None` if the failure has another cause.
+    deferred: Option<DeferredRecipient>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +84,7 @@ enum Cause {
 
 impl Failure {
     fn new(step: impl Into<String>, cause: Cause) -> Self {
-        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false, deferred_index: None }
+        Failure { step: step.into(), cause, retry: true, sent: false, is_refused_password: false, deferred: None }
     }
 
     /// Returns a failure that is not retried, because a retry would fail in the same way.
@@ -91,10 +93,9 @@ impl Failure {
     }
 
     fn progress(&self) -> Progress {
-        match (&self.cause, self.deferred_index) {
+        match (&self.cause, self.deferred) {
             _ if self.is_refused_password => Progress::LoginRefused,
-            (Cause::Reply { text, .. }, Some(index)) if is_transient(text) => Progress::Throttled(index),
-            (_, Some(index)) => Progress::Deferred(index),
+            (_, Some(recipient)) => Progress::Deferred(recipient),
             (Cause::Reply { .. } | Cause::TooLarge(_), None) => Progress::Refused,
             _ if self.sent => Progress::Ambiguous,
             _ => Progress::NotSent,
@@ -469,11 +470,9 @@ impl<'a> Session<'a> {
     /// Sends RCPT for each recipient. One recipient must not block the mail for the others, so a permanently refused
     /// one (5xx) is left out at once. A deferred one (4xx) is left out only when the mail gives up waiting.
     ///
-    /// Until then an attempt ends at its first deferral, as Alertmanager's does. Offering the remaining recipients
-    /// would start their greylisting delays sooner, but can use up a server's limit of offers and so lose the mail.
+    /// Until then an attempt ends at its first deferral, as Alertmanager's does, unless it has to look ahead. Looking
+    /// ahead in every attempt could use up a server's limit of offers, and so lose the mail.
     async fn recipients(&mut self, message: &Message, utf8: bool, notification: &Notification) -> Result<(), Failure> {
-        const STEP: &str = "send RCPT command";
-
         let mut left_out = Vec::new();
         let mut gives_up = false;
         for (index, to) in message.to.iter().enumerate() {
@@ -484,17 +483,23 @@ impl<'a> Session<'a> {
             let verdict = match cause {
                 Cause::Reply { code: 500.., .. } => "refused",
                 // With 421 the server closes the connection, whatever the address is.
-                Cause::Reply { code: code @ 400..500, .. } if code != 421 && message.to.len() > 1 => {
+                Cause::Reply { code: code @ 400..500, ref text } if code != 421 && message.to.len() > 1 => {
                     gives_up = gives_up || notification.gives_up_on(index);
                     if !gives_up {
-                        let failure = Failure::new(format!("{to} is deferred: {STEP}"), cause);
-                        return Err(Failure { deferred_index: Some(index), ..failure });
+                        let has_accepted = left_out.len() < index;
+                        let looks_ahead = notification.awaited_recipient.is_some_and(|awaited| awaited.looks_ahead);
+                        let holds_others =
+                            looks_ahead && (self.look_ahead(&message.to[index + 1..], utf8).await? || has_accepted);
+
+                        let deferred = DeferredRecipient { index, cause: deferrals::cause_of(text), holds_others };
+                        let failure = Failure::new(format!("{to} is deferred: {RCPT_STEP}"), cause);
+                        return Err(Failure { deferred: Some(deferred), ..failure });
                     }
                     "deferred"
                 }
-                _ => return Err(Failure::new(STEP, cause)),
+                _ => return Err(Failure::new(RCPT_STEP, cause)),
             };
-            left_out.push((to, verdict, Failure::new(STEP, cause)));
+            left_out.push((to, verdict, Failure::new(RCPT_STEP, cause)));
         }
 
         if left_out.len() == message.to.len()
@@ -509,6 +514,19 @@ impl<'a> Session<'a> {
             message.degradations.note(Degradation::Recipient, format!("{to} is {verdict}: {failure}"));
         }
         Ok(())
+    }
+
+    /// Offers `recipients` until the server accepts one, and returns whether it has.
+    async fn look_ahead(&mut self, recipients: &[Address], utf8: bool) -> Result<bool, Failure> {
+        for to in recipients {
+            let reply = self.ask(Rcpt::new(to.for_smtp(utf8), Vec::new())).await;
+            match positive(reply) {
+                Ok(_) => return Ok(true),
+                Err(Cause::Reply { code: code @ 400.., .. }) if code != 421 => {}
+                Err(cause) => return Err(Failure::new(RCPT_STEP, cause)),
+            }
+        }
+        Ok(false)
     }
 
     async fn message(&mut self, message: &Message, preparation: Preparation) -> Result<(), Failure> {

@@ -30,6 +30,7 @@ use crate::{
     cluster::sim::SimNet,
     config::server_flags::Options,
     history::decision_log::Reader,
+    integrations::{DeferralCause, DeferredRecipient},
     net::http_client::Preparation,
     pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
     state::{
@@ -57,7 +58,7 @@ enum Behaviour {
     RefuseForGood,
     RefuseLogin,
     /// A mail server defers one of several addresses.
-    DeferOne,
+    DeferOne(DeferralCause),
     /// The node with this index cannot connect, and fails at once.
     ClosedFor(usize),
     /// The number of seconds that each node needs to connect, by the node's index.
@@ -107,7 +108,10 @@ impl Notifier for PagerClient {
             let failure = match behaviour {
                 Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
                 Behaviour::Refuse | Behaviour::RefuseAfter(_) => Some((Progress::Refused, true)),
-                Behaviour::DeferOne if !n.gives_up_on(0) => Some((Progress::Deferred(0), true)),
+                Behaviour::DeferOne(cause) if !n.gives_up_on(0) => {
+                    let holds_others = n.awaited_recipient.is_some_and(|awaited| awaited.looks_ahead);
+                    Some((Progress::Deferred(DeferredRecipient { index: 0, cause, holds_others }), true))
+                }
                 Behaviour::RefuseForGood => Some((Progress::Refused, false)),
                 Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
                 _ => None,

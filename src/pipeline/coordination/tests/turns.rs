@@ -167,7 +167,7 @@ receivers: [{name: team, pagerduty_configs: [{routing_key: k, url: 'http://127.0
 #[tokio::test(start_paused = true)]
 async fn three_nodes_wait_one_minute_for_a_deferred_address_whatever_the_group_interval() {
     for config in [RARE_FLUSHES, FREQUENT_FLUSHES] {
-        let world = at_flush(config, &ALL, Behaviour::DeferOne).await;
+        let world = at_flush(config, &ALL, Behaviour::DeferOne(DeferralCause::Other)).await;
         let now = world.clock.now();
         world.post(&ALL, "a", now, now + delta(secs(3600.0)));
 
@@ -180,11 +180,27 @@ async fn three_nodes_wait_one_minute_for_a_deferred_address_whatever_the_group_i
 #[tokio::test(start_paused = true)]
 async fn an_alert_that_ends_during_the_wait_for_a_deferred_address_still_reaches_the_others() {
     for seconds in [2.0, 29.9, 41.0] {
-        let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne).await;
+        let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::Other)).await;
         world.pass(seconds).await;
         world.resolve(&ALL, "a");
 
         world.pass(100.0).await;
         assert_eq!(world.messages(), ["a/", "/a"], "{seconds} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silence_during_the_longer_wait_for_a_deferred_address_costs_the_others_no_mail() {
+    for config in [RARE_FLUSHES, FREQUENT_FLUSHES] {
+        let world = at_flush(config, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
+        let now = world.clock.now();
+        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+        world.pass(100.0).await;
+        assert!(world.messages().is_empty(), "{config}");
+
+        world.silence(1, "a").await;
+        world.pass(260.0).await;
+
+        assert_eq!(world.messages(), ["a/"], "{config}");
     }
 }
