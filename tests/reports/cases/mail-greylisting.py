@@ -1,6 +1,6 @@
 """A mail server defers some of ten addresses, each from its first offer. Each address gets one mail within 200 s.
 
-Only the attempt that ends the wait makes offers after a deferral, because some servers limit the offers.
+Only the attempt after the first wait makes offers after a deferral, because some servers limit the offers.
 A silence that begins after that wait costs no address its mail.
 """
 
@@ -20,11 +20,13 @@ class Greylisting(Mail):
         self.first_offers: dict[str, float] = {}
         self.attempts: list[dict[str, bool]] = []
         self.received: Counter[str] = Counter()
+        self.messages = 0
 
     def failure(self, stage: str) -> None:
         if stage == "MAIL":
             self.attempts.append({})
         if stage == "EOM":
+            self.messages += 1
             self.received.update(address for address, is_accepted in self.attempts[-1].items() if is_accepted)
 
     def recipient_failure(self, recipient: str) -> str | None:
@@ -62,6 +64,7 @@ wait_for(lambda: all(len(mail.received) == len(ADDRESSES) for mail in mails.valu
 
 for name, mail in mails.items():
     check(mail.received == Counter(ADDRESSES), f"{name}: each address gets one mail: {dict(mail.received)}")
+    check(mail.messages == 1, f"{name}: one message is enough, since servers have quotas: {mail.messages}")
 
     extra = [attempt for attempt in mail.attempts if not all(list(attempt.values())[:-1])]
     allowed = 0 if name == "Greylisted" else 1
