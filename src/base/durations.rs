@@ -229,6 +229,11 @@ pub const RECIPIENT_WAIT: Duration = Duration::from_secs(60);
 /// Replaces [`RECIPIENT_WAIT`] if the SMTP server says that the deferral will pass. Greylisting often lasts for five
 /// minutes.
 pub const THROTTLED_RECIPIENT_WAIT: Duration = Duration::from_secs(600);
+/// The longest wait between two attempts to send a mail that is held for a deferred recipient. With it, the mail takes
+/// about as many connections as in Alertmanager.
+pub const HELD_MAIL_BACK_OFF_MAX: Duration = Duration::from_secs(50);
+/// How often a node that shuts down checks whether its held mails have been sent.
+pub const HELD_MAIL_CHECK: Duration = Duration::from_millis(50);
 /// If a notification's alerts are muted between its flush and its delivery, it waits. It checks at this interval
 /// whether they are still muted.
 pub const MUTE_CHECK: Duration = Duration::from_secs(1);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::Instant;
 
-use super::deferral::Deferral;
+use super::{deferral::Deferral, held_mail::HeldMail};
 use crate::{
     base::clock::Time,
     integrations::Cut,
@@ -13,7 +13,8 @@ use crate::{
     pipeline::{
         grouping::target::Target,
         notify::{
-            FailureReason, NotifyError, Reason, Receipt, decide::Wait, peer::Failing, send_deadline::SendDeadline,
+            FailureReason, NotifyError, Progress, Reason, Receipt, decide::Wait, peer::Failing,
+            send_deadline::SendDeadline,
         },
         stages::content::Content,
     },
@@ -35,6 +36,8 @@ pub(crate) struct Attempt {
     pub follows_unanswered: bool,
     /// The wait for a recipient that a mail server defers; `None` if no recipient was deferred.
     pub deferral: Option<Deferral>,
+    /// The mail that this attempt sends instead of the group's current state; `None` unless a mail is held.
+    pub held_mail: Option<HeldMail>,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
     /// The timeout for the request to the receiver, which earlier timeouts on this node may have lengthened. The wait
@@ -81,10 +84,6 @@ pub(crate) struct Request {
     pub has_suspended: bool,
     /// Whether the message has nothing that the last flush wanted to send, only alerts that began since.
     pub is_early: bool,
-    /// Whether this is the last attempt to send a held mail's muted alerts.
-    pub is_last_before_mute: bool,
-    /// How many notifications the notification log had counted before this one.
-    pub log_count: u64,
     pub requested_at: Time,
     pub began: Instant,
     pub episode: EpisodeChange,
@@ -162,6 +161,11 @@ impl Failure {
         Failure { error, cut_off, is_shortened: false, repeats_login: false }
     }
 
+    /// Whether a mail waits longer than its first wait for a deferred recipient, although another one is accepted.
+    pub fn begins_hold(&self) -> bool {
+        matches!(self.error.progress, Progress::Deferred(recipient) if recipient.holds_others)
+    }
+
     /// Whether another attempt follows before the next flush.
     pub fn is_retried(&self) -> bool {
         self.error.retry || self.is_shortened || self.repeats_login
@@ -213,8 +217,6 @@ impl Request {
             posted_elsewhere: content.posted_elsewhere,
             has_suspended: content.has_suspended,
             is_early: content.is_early,
-            is_last_before_mute: content.is_last_before_mute,
-            log_count: content.log_count(),
             requested_at,
             began,
             episode,

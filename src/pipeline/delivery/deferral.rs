@@ -1,8 +1,7 @@
 //! How long a mail is retried for a recipient that the mail server defers, before it goes to the others only. Pure.
 //!
 //! The *first wait* counts from the mail's first deferral. After it, the mail goes on waiting only while the deferral
-//! seems to pass. If the server accepts another recipient then, the mail is *held*: only this wait keeps it from that
-//! recipient.
+//! seems to pass. If the server accepts another recipient then, the mail is *held* (`held_mail`).
 
 use tokio::time::Instant;
 
@@ -19,7 +18,8 @@ pub(crate) struct Deferral {
     index: usize,
     /// The wait for that recipient, from when an attempt first got that far.
     wait: Wait,
-    is_held: bool,
+    /// How many notifications the notification log had counted before the mail.
+    log_count: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -39,11 +39,11 @@ impl Wait {
 impl Deferral {
     /// Returns the wait after an attempt has failed with `progress`. An attempt that gets further in the list than all
     /// before it begins a new wait, because a server counts each recipient's delay from its first offer.
-    pub fn after(earlier: Option<Self>, progress: Progress, now: Instant) -> Option<Self> {
+    pub fn after(earlier: Option<Self>, progress: Progress, log_count: u64, now: Instant) -> Option<Self> {
         let Progress::Deferred(recipient) = progress else { return earlier };
         let index = recipient.index;
         let from_now = Wait { since: now, until: now };
-        let mut deferral = earlier.unwrap_or(Deferral { first_wait: from_now, index, wait: from_now, is_held: false });
+        let mut deferral = earlier.unwrap_or(Deferral { first_wait: from_now, index, wait: from_now, log_count });
 
         if now <= deferral.first_wait.until {
             deferral.first_wait.extend(recipient.cause == DeferralCause::Throttling);
@@ -54,20 +54,19 @@ impl Deferral {
             deferral.wait.since = now;
         }
         deferral.wait.extend(recipient.cause != DeferralCause::Other);
-
-        deferral.is_held |= recipient.holds_others;
         Some(deferral)
     }
 
-    pub fn is_held(self) -> bool {
-        self.is_held
+    /// Whether another node has sent the mail, now that the notification log counts `log_count` notifications.
+    pub fn is_obsolete(self, log_count: u64) -> bool {
+        log_count != self.log_count
     }
 
-    pub fn recipient(self, now: Instant) -> AwaitedRecipient {
+    pub fn recipient(self, is_held: bool, now: Instant) -> AwaitedRecipient {
         AwaitedRecipient {
             index: self.index,
             is_overdue: now >= self.wait.until,
-            looks_ahead: now >= self.first_wait.until && !self.is_held,
+            looks_ahead: now >= self.first_wait.until && !is_held,
         }
     }
 }
@@ -101,27 +100,13 @@ mod tests {
         ] {
             let deferral = replies
                 .iter()
-                .fold(None, |earlier, &(second, progress)| Deferral::after(earlier, progress, at(second)));
+                .fold(None, |earlier, &(second, progress)| Deferral::after(earlier, progress, 0, at(second)));
 
             for second in [first_end - 1, first_end, end - 1, end] {
                 let expected = AwaitedRecipient { index, is_overdue: second >= end, looks_ahead: second >= first_end };
-                assert_eq!(deferral.unwrap().recipient(at(second)), expected, "{replies:?} at {second}");
+                assert_eq!(deferral.unwrap().recipient(false, at(second)), expected, "{replies:?} at {second}");
+                assert!(!deferral.unwrap().recipient(true, at(second)).looks_ahead);
             }
         }
-    }
-
-    #[test]
-    fn a_held_mail_stays_held_and_looks_ahead_no_more() {
-        let start = Clock::system().monotonic();
-        let later = start + Duration::from_secs(70);
-        let holds = Progress::Deferred(DeferredRecipient { index: 0, cause: TemporaryFault, holds_others: true });
-
-        let waiting = Deferral::after(None, deferred(0, TemporaryFault), start);
-        let held = Deferral::after(waiting, holds, later);
-        let still_held = Deferral::after(held, deferred(1, Other), later);
-
-        let found = [waiting, held, still_held].map(Option::unwrap);
-        assert_eq!(found.map(Deferral::is_held), [false, true, true]);
-        assert_eq!(found.map(|deferral| deferral.recipient(later).looks_ahead), [true, false, false]);
     }
 }

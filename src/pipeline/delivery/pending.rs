@@ -7,7 +7,6 @@ use tokio::time::Instant;
 
 use super::{
     attempt::{Attempt, FollowUp, Outcome},
-    deferral::Deferral,
     queue::Deliveries,
 };
 use crate::{
@@ -29,7 +28,6 @@ use crate::{
             Peer,
             decide::{Wait, WaitReason},
             dedup::{Dedup, DedupStatus},
-            held_mail::HeldMail,
             undelivered::FailureKind,
         },
         parts::DispatcherParts,
@@ -121,6 +119,11 @@ impl PendingTracker {
         Some(attempt)
     }
 
+    /// Whether a mail to the integration is held. A flush must not withdraw it, even if the flush has nothing to send.
+    pub fn has_held_mail(&self, state: &GroupState, key: &LogKey) -> bool {
+        state.pending(key).is_some() && self.deliveries.has_held_mail(key)
+    }
+
     /// Returns the deadline for retrying what the group's last flush wanted to send. It is the time at which an
     /// Alertmanager in the cluster's last position would stop retrying.
     fn end_of_retries(&self, state: &GroupState, now: Time) -> Instant {
@@ -190,9 +193,6 @@ impl PendingTracker {
         };
 
         let has_given_up = self.record_failure(pending, attempt, outcome);
-        if !matches!(outcome, Outcome::Wait(_)) {
-            pending.held_mail = self.held_mail(attempt, outcome);
-        }
 
         // Example: a slow request with "firing" lasts from 0 s to 70 s, and the flush at 60 s finds the alert resolved.
         // Alertmanager sends the resolution at 70 s.
@@ -228,22 +228,6 @@ impl PendingTracker {
             self.deliveries.wake(key);
         }
         follow_up
-    }
-
-    /// Returns the content of `attempt` if it has failed and is retried as a held mail.
-    fn held_mail(&self, attempt: &Attempt, outcome: &Outcome) -> Option<Box<HeldMail>> {
-        let Outcome::Failed(failure) = outcome else { return None };
-        let request = attempt.request.as_ref()?;
-        let deferral = Deferral::after(attempt.deferral, failure.error.progress, self.clock.monotonic())?;
-
-        let is_held = deferral.is_held() && failure.is_retried() && !request.is_last_before_mute;
-        is_held.then(|| {
-            Box::new(HeldMail {
-                alerts: request.alerts.clone(),
-                requested_at: request.requested_at,
-                log_count: request.log_count,
-            })
-        })
     }
 
     /// Records a failed request in `pending`, the group's record of undelivered alerts. Waiting for a peer that is

@@ -17,7 +17,6 @@ use tokio::{sync::Notify, time::Instant};
 
 use super::{
     attempt::{Attempt, CutOff, EpisodeChange, Failure, FollowUp, Outcome},
-    deferral::Deferral,
     episodes::Episodes,
     failed_first_attempts::FailedFirstAttempts,
     refusals::Refusals,
@@ -111,6 +110,7 @@ impl Job {
             failures: failures.count(),
             follows_unanswered: delivery.is_unanswered(),
             deferral: delivery.deferral(),
+            held_mail: delivery.held_mail().cloned(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             send_deadline: delivery.send_deadline(),
@@ -150,7 +150,7 @@ impl Deliveries {
     /// the first attempt of a new notification, if the limits on concurrent attempts let it start at once.
     ///
     /// For a notification in progress, `last_attempt_at` is the latest time for its next retry, because the retries of
-    /// some alerts run out then. If it is `None`, `has_new_firing` cuts the backoff short. `is_over` says that no
+    /// some alerts run out then. If it is `None`, `has_new_firing` or a held mail cuts the backoff short. `is_over` says that no
     /// unmuted alert of the group fires.
     pub fn submit(
         &self,
@@ -167,8 +167,9 @@ impl Deliveries {
             job.group = target.group;
             job.is_over = is_over;
 
+            let is_held = job.delivery.held_mail().is_some();
             let fires_again = !is_over && jobs.limiter.stop_sharing(&target.integration.integration_key, &target.key);
-            let own_turn = (has_new_firing || fires_again).then(|| now + self.peer.position().wait);
+            let own_turn = (has_new_firing || fires_again || is_held).then(|| now + self.peer.position().wait);
             let retry_by = last_attempt_at.or(own_turn);
             let group_interval = target.route.route.group_interval;
             self.handle(&mut jobs, &target.key, Event::Flushed { has_new_firing, retry_by, group_interval });
@@ -304,6 +305,9 @@ impl Deliveries {
         let mut follow_up = FollowUp::default();
         if let Some(Job { delivery, episodes, .. }) = jobs.by_key.get_mut(key) {
             delivery.on(Event::AttemptEnded { send_deadline: attempt.send_deadline, delay: attempt.delay }, now);
+            if delivery.deferral().is_some_and(|deferral| deferral.is_obsolete(self.notifications_logged(key))) {
+                delivery.on(Event::DeferralIsObsolete, now);
+            }
             follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
 
@@ -347,6 +351,23 @@ impl Deliveries {
     /// checking right now, it checks once more instead of waiting. Its retry backoff still applies.
     pub fn wake(&self, key: &LogKey) {
         self.handle(&mut self.jobs.lock(), key, Event::Woken);
+    }
+
+    pub fn has_held_mail(&self, key: &LogKey) -> bool {
+        self.jobs.lock().by_key.get(key).is_some_and(|job| job.delivery.held_mail().is_some())
+    }
+
+    /// Sends all held mails to their accepted recipients now. Returns whether any mail is still held.
+    pub fn end_holds(&self) -> bool {
+        let mut jobs = self.jobs.lock();
+        let held = || jobs.by_key.iter().filter_map(|(key, job)| Some((key, job.delivery.held_mail()?)));
+        let has_held = held().next().is_some();
+
+        let waiting: Vec<_> = held().filter(|(_, mail)| !mail.must_go).map(|(key, _)| key.clone()).collect();
+        for key in waiting {
+            self.handle(&mut jobs, &key, Event::HoldEnds);
+        }
+        has_held
     }
 
     /// Handles a reload: retries failed deliveries at once, and cancels the requests of integrations that were changed
@@ -522,12 +543,13 @@ impl Deliveries {
         let position = self.peer.position();
         let peers = position.others.min(PEERS_COUNTED_MAX);
         let nodes = if has_new_firing && retry::allows_fast_retry(&failure.error) { 1 + peers } else { 1 };
-        let is_held = Deferral::after(attempt.deferral, failure.error.progress, now).is_some_and(Deferral::is_held);
-        let longest = if is_held { retry::longest_wait_of_held_mail(interval) } else { retry::longest_wait(interval) };
-        let back_off = BackOff { longest, nodes };
+        let back_off = BackOff { longest: retry::longest_wait(interval), nodes };
 
         let peer_failures = self.peer.peer_attempts(key, log_count).failures;
-        delivery.on(Event::Failed { failure, peer_failures, back_off, random: self.random.unit_f64() }, now);
+        let is_obsolete = attempt.deferral.is_some_and(|deferral| deferral.is_obsolete(log_count));
+        let held_mail = attempt.held_mail.as_ref().filter(|_| !is_obsolete);
+        let random = self.random.unit_f64();
+        delivery.on(Event::Failed { failure, held_mail, log_count, peer_failures, back_off, random }, now);
 
         let failures = delivery.failures();
         let mut retry_at = if failure.repeats_login { now + LOGIN_PAUSE } else { failures.retry_at.unwrap_or(now) };

@@ -110,12 +110,12 @@ impl SendStage {
 
     /// Returns the deferred recipient that the mail of `attempt` has been waiting for, if any.
     pub fn awaited_recipient(&self, attempt: &Attempt) -> Option<AwaitedRecipient> {
-        Some(attempt.deferral?.recipient(self.clock.monotonic()))
+        Some(attempt.deferral?.recipient(attempt.held_mail.is_some(), self.clock.monotonic()))
     }
 
     /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
     /// to the accepted recipients. This happens at what may be the last chance to report that a now resolved alert had
-    /// fired, and at the last chance before a mute.
+    /// fired, and in the last attempt of a held mail.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
@@ -124,7 +124,8 @@ impl SendStage {
         // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
         // peer.
         let retries_run_out = || retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
-        content.is_last_before_mute || (content.has_past_firing && retries_run_out())
+        let must_go = attempt.held_mail.as_ref().is_some_and(|mail| mail.must_go);
+        must_go || (content.has_past_firing && retries_run_out())
     }
 
     /// Records that the request to the integration begins. Returns a summary of the request and the signal that cancels

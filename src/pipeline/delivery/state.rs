@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::{
     attempt::{CutOff, Failure},
     deferral::Deferral,
+    held_mail::{self, HeldMail},
 };
 use crate::{
     base::{
@@ -44,6 +45,9 @@ pub(crate) struct Delivery {
     was_muted: bool,
     /// The wait for a recipient that a mail server defers; `None` if it has deferred none.
     deferral: Option<Deferral>,
+    held_mail: Option<HeldMail>,
+    /// When a flush last found that the notification has to be sent.
+    flushed_at: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,9 +98,16 @@ pub(crate) enum Event<'a> {
     Waits(Instant),
     /// All alerts that the notification has to send are muted for now.
     Muted,
-    /// The request has failed, which starts a backoff: see [`Failures::add`].
+    /// Another node has sent the mail that was waiting for a deferred recipient.
+    DeferralIsObsolete,
+    /// The node shuts down, so a held mail has to be sent now.
+    HoldEnds,
+    /// The request has failed, which starts a backoff: see [`Failures::add`]. `held_mail` is that of the attempt, and
+    /// `log_count` is the number of notifications in the notification log.
     Failed {
         failure: &'a Failure,
+        held_mail: Option<&'a HeldMail>,
+        log_count: u64,
         peer_failures: u32,
         back_off: BackOff,
         random: f64,
@@ -140,6 +151,8 @@ impl Delivery {
             is_unanswered: false,
             was_muted: false,
             deferral: None,
+            held_mail: None,
+            flushed_at: since,
         }
     }
 
@@ -167,6 +180,10 @@ impl Delivery {
         self.deferral
     }
 
+    pub fn held_mail(&self) -> Option<&HeldMail> {
+        self.held_mail.as_ref()
+    }
+
     pub fn is_unanswered(&self) -> bool {
         self.is_unanswered
     }
@@ -180,7 +197,17 @@ impl Delivery {
     /// Applies `event`, and returns what the caller has to do. This is the only way in which a delivery changes.
     pub fn on(&mut self, event: Event<'_>, now: Instant) -> Action {
         match event {
-            Event::Flushed { retry_by, .. } => self.retry_by = retry_by.or(self.retry_by),
+            Event::Flushed { retry_by, .. } => {
+                self.retry_by = retry_by.or(self.retry_by);
+                self.flushed_at = now;
+            }
+            Event::DeferralIsObsolete => self.forget_deferral(),
+            Event::HoldEnds => {
+                if let Some(mail) = &mut self.held_mail {
+                    mail.must_go = true;
+                    self.retry_by = Some(now);
+                }
+            }
             Event::Reloaded { .. } => self.failures.reset(),
             Event::ReceiverIsBack => self.failures.shorten_back_off(),
             Event::Muted => self.was_muted = true,
@@ -199,11 +226,17 @@ impl Delivery {
                 self.send_deadline = send_deadline;
                 self.delay = delay;
             }
-            Event::Failed { failure, peer_failures, back_off, random } => {
+            Event::Failed { failure, held_mail, log_count, peer_failures, back_off, random } => {
                 self.failures.add(&failure.error, now, peer_failures, back_off, random);
                 self.was_muted = false;
                 self.is_unanswered = failure.error.progress == Progress::Ambiguous;
-                self.deferral = Deferral::after(self.deferral, failure.error.progress, now);
+
+                self.follow_hold(held_mail);
+                self.deferral = Deferral::after(self.deferral, failure.error.progress, log_count, now);
+                if self.held_mail.is_some() && matches!(failure.error.progress, Progress::Deferred(_)) {
+                    self.failures.retry_at = Some(now + held_mail::back_off(now - self.flushed_at, random));
+                }
+
                 if failure.cut_off == Some(CutOff::Outdated) {
                     self.failures.skip_back_off(now);
                 }
@@ -232,11 +265,13 @@ impl Delivery {
                 }
             }
             (Event::Reloaded { has_changed: true }, Stage::Sending { .. }) => Action::CancelRequest,
-            (Event::Woken | Event::Flushed { retry_by: Some(_), .. }, Stage::Asking { .. }) => {
+            (Event::Woken | Event::HoldEnds | Event::Flushed { retry_by: Some(_), .. }, Stage::Asking { .. }) => {
                 self.stage = Stage::Asking { is_woken: true };
                 Action::None
             }
-            (Event::Woken | Event::Flushed { retry_by: Some(_), .. }, Stage::Asleep(until)) if until > now => {
+            (Event::Woken | Event::HoldEnds | Event::Flushed { retry_by: Some(_), .. }, Stage::Asleep(until))
+                if until > now =>
+            {
                 self.sleep(now)
             }
             (Event::ReceiverIsBack | Event::Reloaded { .. }, Stage::Asleep(_)) => {
@@ -250,6 +285,21 @@ impl Delivery {
             }
             _ => Action::None,
         }
+    }
+
+    /// Keeps the held mail of an attempt that has failed. If that attempt was the mail's last, the next one has the
+    /// group's current state again.
+    fn follow_hold(&mut self, of_attempt: Option<&HeldMail>) {
+        match of_attempt {
+            Some(mail) if mail.must_go => self.forget_deferral(),
+            Some(mail) if self.held_mail.is_none() => self.held_mail = Some(mail.clone()),
+            _ => {}
+        }
+    }
+
+    fn forget_deferral(&mut self) {
+        self.deferral = None;
+        self.held_mail = None;
     }
 
     /// Schedules the retry after `failure` for `retry_at`, or earlier if a flush has asked for an earlier request.

@@ -10,6 +10,7 @@ use crate::{
     pipeline::{
         delivery::{
             attempt::{Attempt, NotDue, Outcome},
+            held_mail::HeldMail,
             permit::Permit,
             queue::Deliveries,
             send::{self, SendStage},
@@ -67,7 +68,12 @@ impl AttemptRunner {
         content.notification.cannot_wait = self.sender.cannot_wait(attempt, &content);
         let (times, receipt) = match self.send(attempt, &content, permit).await {
             Ok(accepted) => accepted,
-            Err(outcome) => return outcome,
+            Err(outcome) => {
+                if matches!(&outcome, Outcome::Failed(failure) if failure.begins_hold()) {
+                    attempt.held_mail = Some(HeldMail::new(content, attempt.flush));
+                }
+                return outcome;
+            }
         };
 
         // Alertmanager's SetNotifies stage: record the notification, which also queues it for the peers. This does not

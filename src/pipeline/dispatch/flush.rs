@@ -80,7 +80,7 @@ impl Flusher {
             member.note_muting(snapshot);
         }
         for pending in &mut state.pending {
-            pending.follow_mutes(&found.snapshots);
+            pending.undelivered.follow_mutes(&found.snapshots);
         }
         self.reporter.evaluated(state, &found);
 
@@ -130,17 +130,12 @@ impl Flusher {
     }
 
     fn is_due(&self, state: &GroupState, found: &Evaluation, integration_entry: &IntegrationEntry) -> bool {
-        let pending = state.pending(&integration_entry.key);
-        let entry = integration_entry.entry.as_deref();
-        if pending.is_some_and(|pending| pending.unsent_held_mail(entry).is_some()) {
-            return true;
-        }
-
-        let dedup = Dedup::new(entry, pending.map(|pending| &pending.undelivered), found.now);
+        let undelivered = state.pending(&integration_entry.key).map(|pending| &pending.undelivered);
+        let dedup = Dedup::new(integration_entry.entry.as_deref(), undelivered, found.now);
         let settings = content::dedup_settings(&state.route, &integration_entry.integration);
 
         let (reason, _) = self.composer.reason(state, found, &dedup, settings);
-        reason.is_some()
+        reason.is_some() || self.pending_tracker.has_held_mail(state, &integration_entry.key)
     }
 
     /// Records in each alert of the group whether this flush found it firing or ended. Then removes the resolved alerts

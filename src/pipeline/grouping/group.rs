@@ -16,13 +16,12 @@ use crate::{
     pipeline::{
         notify::{
             dedup::{AlertSnapshot, Flush},
-            held_mail::HeldMail,
             peer::{AlertSummary, SummaryStatus},
             undelivered::UndeliveredFirings,
         },
         routing::plan::RouteInfo,
     },
-    state::nflog::{AlertHash, LogEntry, LogKey},
+    state::nflog::{LogEntry, LogKey},
 };
 
 pub(crate) struct Group {
@@ -64,8 +63,6 @@ pub(crate) struct GroupState {
 pub(crate) struct Pending {
     pub key: LogKey,
     pub undelivered: UndeliveredFirings,
-    /// The mail that no mute stops; `None` unless the notification is a held mail.
-    pub held_mail: Option<Box<HeldMail>>,
     /// Whether the next attempt sends a shorter message, because the receiver refused a full message that had a new
     /// firing alert. The shorter one omits resolved alerts, and alerts known only from disk since a restart.
     pub is_shortened: bool,
@@ -86,27 +83,6 @@ pub(crate) struct Pending {
     /// receiver awaits no "resolved", and the last flush found no firing alert. Alerts known only from disk since a
     /// restart do not count as firing.
     pub outlives_group: bool,
-}
-
-impl Pending {
-    /// Pauses or resumes the retries of the alerts in `snapshots`, except those of a held mail: see
-    /// [`UndeliveredFirings::follow_mutes`].
-    pub fn follow_mutes(&mut self, snapshots: &[AlertSnapshot]) -> bool {
-        let is_held = |alert: AlertHash| self.held_mail.as_ref().is_some_and(|mail| mail.lists(alert));
-        self.undelivered.follow_mutes(snapshots.iter().filter(|snapshot| !is_held(snapshot.hash)))
-    }
-
-    /// Pauses the retries of a muted `alert`, unless it is in a held mail.
-    pub fn suspend(&mut self, alert: AlertHash) {
-        if !self.held_mail.as_ref().is_some_and(|mail| mail.lists(alert)) {
-            self.undelivered.suspend(alert);
-        }
-    }
-
-    /// Returns the held mail, if there is one that no node has sent according to the notification log's `entry`.
-    pub fn unsent_held_mail(&self, entry: Option<&LogEntry>) -> Option<&HeldMail> {
-        self.held_mail.as_deref().filter(|mail| mail.is_unsent(entry))
-    }
 }
 
 impl Group {
@@ -178,7 +154,6 @@ impl GroupState {
             self.pending.push(Pending {
                 key: key.clone(),
                 undelivered: UndeliveredFirings::default(),
-                held_mail: None,
                 is_shortened: false,
                 is_suspended: false,
                 has_refused_early: false,

@@ -249,7 +249,7 @@ impl Placer {
         let stages = MuteStages { inhibitor: &state.route.inhibitor, silences: &self.silences, interval: None, now };
         if stages.mute(entry.fingerprint(), entry.labels()).is_some() {
             for pending in &mut state.pending {
-                pending.suspend(hash);
+                pending.undelivered.suspend(hash);
             }
         }
     }

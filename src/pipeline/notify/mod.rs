@@ -9,7 +9,6 @@
 //! * `snapshot`: one alert at one flush, and how it was last notified;
 //! * [`dedup`]: the comparison with the log, and the notification's reason;
 //! * [`undelivered`]: the firing alerts that stay due during the retries of their flush, even if they resolve;
-//! * [`held_mail`]: the alerts of a mail that waits so long for a deferred recipient that no mute stops it;
 //! * [`decide`](mod@decide): whether to skip, wait, ask the peers, or send;
 //! * [`migration`]: how Alertmanagers in the cluster change this node's wait;
 //! * [`grid`]: arithmetic on flush times;
@@ -23,7 +22,6 @@
 pub mod decide;
 pub mod dedup;
 pub mod grid;
-pub mod held_mail;
 pub mod integration;
 pub mod limiter;
 pub mod migration;

@@ -99,13 +99,6 @@ pub fn longest_wait(group_interval: Duration) -> Duration {
     (group_interval * 4 / 5).clamp(LONGEST_WAIT.start, LONGEST_WAIT.end)
 }
 
-/// Replaces [`longest_wait`] for a held mail. With the usual cap, the longer wait for a deferred recipient would take
-/// more connections than Alertmanager makes, and a mail server may limit those.
-#[must_use]
-pub fn longest_wait_of_held_mail(group_interval: Duration) -> Duration {
-    (group_interval / 2).clamp(longest_wait(group_interval), BACK_OFF_MAX)
-}
-
 /// The retry state of one notification, from its first failure until it is sent or no longer needed.
 #[derive(Clone, Debug)]
 pub struct Failures {

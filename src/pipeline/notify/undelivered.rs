@@ -136,7 +136,7 @@ impl UndeliveredFirings {
 
     /// Pauses the retries of the alerts that `snapshots` shows as silenced or inhibited, and resumes them when the mute
     /// has ended. An alert that resolved while it was muted is dropped instead. Returns whether any was dropped.
-    pub fn follow_mutes<'a>(&mut self, snapshots: impl IntoIterator<Item = &'a AlertSnapshot>) -> bool {
+    pub fn follow_mutes(&mut self, snapshots: &[AlertSnapshot]) -> bool {
         let mut over = Vec::new();
         for snapshot in snapshots {
             if !matches!(snapshot.muting, Muting::None | Muting::Interval) {

@@ -37,10 +37,9 @@ impl BetweenFlushes<'_> {
     ///
     /// Once a silence or an inhibition has interrupted the retries, a message is sent only for what the last flush
     /// wanted to send. The exception is a new firing alert while another alert of the group is inhibited, unless
-    /// the receiver has rejected such an early message since the flush. No mute interrupts a held mail.
+    /// the receiver has rejected such an early message since the flush.
     pub fn content(mut self, composer: &Composer, mut found: Evaluation, ends_wait_until: Option<Instant>) -> Content {
-        let is_last_before_mute = self.unmute_held_mail(&mut found);
-        let has_dropped = self.pending().is_some_and(|pending| pending.follow_mutes(&found.snapshots));
+        let has_dropped = self.pending().is_some_and(|pending| pending.undelivered.follow_mutes(&found.snapshots));
         let has_suspended = self.has_suspended(&found);
         let was_suspended =
             self.pending().is_some_and(|pending| mem::replace(&mut pending.is_suspended, has_suspended));
@@ -48,7 +47,6 @@ impl BetweenFlushes<'_> {
 
         let mut content = composer.content(self.target, self.state, &found, self.entry.clone(), ends_wait_until);
         content.has_suspended = has_suspended;
-        content.is_last_before_mute = is_last_before_mute;
 
         let has_met_mute = has_suspended || was_suspended || has_dropped;
         // A silence shows that a person knows of the problem, and an inhibition does not. The new alert may be the
@@ -57,7 +55,7 @@ impl BetweenFlushes<'_> {
         let was_refused = self.pending().is_some_and(|pending| pending.has_refused_early);
         let may_replace_inhibited =
             content.has_new_firing() && found.suppressed.has(Suppression::Inhibition) && !was_refused;
-        if has_met_mute && !is_last_before_mute && !content.log_only && !self.has_unmuted(&found) {
+        if has_met_mute && !content.log_only && !self.has_unmuted(&found) {
             content.is_early = may_replace_inhibited;
             if !may_replace_inhibited {
                 content.reason = None;
@@ -65,31 +63,6 @@ impl BetweenFlushes<'_> {
             }
         }
         content
-    }
-
-    /// Marks the alerts of a held mail in `found` as not muted. Returns whether the last flush has found one of them
-    /// muted.
-    fn unmute_held_mail(&self, found: &mut Evaluation) -> bool {
-        let mut was_muted_at_flush = false;
-        for (member, snapshot) in self.state.members.iter().zip(&mut found.snapshots) {
-            if self.is_in_held_mail(snapshot) {
-                snapshot.muting = Muting::None;
-                was_muted_at_flush |= member.muted;
-            }
-        }
-        was_muted_at_flush
-    }
-
-    /// Whether a held mail that no node has sent lists the alert. A later firing of it counts only if the receiver still
-    /// lacks the earlier one, or a muted alert that fires again would be notified.
-    fn is_in_held_mail(&self, snapshot: &AlertSnapshot) -> bool {
-        let pending = self.state.pending(&self.target.key);
-        let Some(mail) = pending.and_then(|pending| pending.unsent_held_mail(self.entry.as_deref())) else {
-            return false;
-        };
-
-        let is_same_firing = snapshot.accepted_at <= mail.requested_at;
-        mail.lists(snapshot.hash) && (is_same_firing || self.retry_deadline(snapshot).is_some())
     }
 
     /// Marks alerts in `found` as muted if a retry must not send them before the next flush. These are alerts that were
@@ -103,8 +76,7 @@ impl BetweenFlushes<'_> {
 
         for (member, snapshot) in self.state.members.iter().zip(&mut found.snapshots) {
             let is_in_group_wait = has_started_over && !member.may_leave() && self.retry_deadline(snapshot).is_none();
-            let was_muted = member.muted && !self.is_in_held_mail(snapshot);
-            if (was_muted || is_in_group_wait)
+            if (member.muted || is_in_group_wait)
                 && !snapshot.is_muted()
                 && dedup.notified_as(snapshot) != NotifiedAs::Firing
             {

@@ -29,6 +29,7 @@ use crate::{
 };
 
 /// The result of the dedup stage for one integration: the notification to send, if any, and what is needed to log it.
+#[derive(Clone)]
 pub(crate) struct Content {
     /// Why the notification has to be sent; `None` if there is nothing to send.
     pub reason: Option<Reason>,
@@ -54,9 +55,6 @@ pub(crate) struct Content {
     pub has_suspended: bool,
     /// Whether the message has nothing that the last flush wanted to send, only alerts that began since.
     pub is_early: bool,
-    /// Whether the message is a held mail with an alert that a flush has found muted. This is then the last attempt to
-    /// send that alert.
-    pub is_last_before_mute: bool,
     /// The log entry with which the alerts were compared.
     pub prior_entry: Option<Arc<LogEntry>>,
     /// Until when resolved alerts are left out of the message; `None` if they do not have to wait. They wait because a
@@ -152,7 +150,6 @@ impl Composer {
             has_past_firing: false,
             has_suspended: false,
             is_early: false,
-            is_last_before_mute: false,
             posted_elsewhere: reason.is_some(),
             ends_wait_until: if due.is_some() { ends_wait_until } else { None },
             held_until: held_until(found, &dedup),

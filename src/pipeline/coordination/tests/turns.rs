@@ -204,3 +204,18 @@ async fn a_silence_during_the_longer_wait_for_a_deferred_address_costs_the_other
         assert_eq!(world.messages(), ["a/"], "{config}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_resolution_of_a_held_mail_gets_a_wait_of_its_own_on_all_nodes() {
+    let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
+    let now = world.clock.now();
+    world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+    world.pass(550.0).await;
+
+    world.resolve(&ALL, "a");
+    world.pass(590.0).await;
+    assert_eq!(world.messages(), ["a/"]);
+
+    world.pass(70.0).await;
+    assert_eq!(world.messages(), ["a/", "/a"]);
+}

@@ -1,5 +1,7 @@
 //! A mail that waits longer than its first minute for a deferred address, although another address is accepted.
 
+use std::time::Duration;
+
 use serde_json::json;
 
 use super::{
@@ -54,7 +56,7 @@ async fn the_whole_mail_is_sent_during_a_silence_if_the_deferral_passes_before_t
     assert!(mails(&w).is_empty());
 
     w.hook(0).script([]);
-    w.at(231.0).await;
+    w.at(221.0).await;
 
     assert_eq!(mails(&w), ["first notification: a"]);
 }
@@ -63,18 +65,16 @@ async fn the_whole_mail_is_sent_during_a_silence_if_the_deferral_passes_before_t
 async fn an_inhibition_or_a_time_interval_does_not_stop_the_mail() {
     let inhibit = vec![json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=a"]})];
     let setup = Setup::new(0.0, 50.0, 3600.0);
-    for (setup, expected) in [
-        (Setup { inhibit, ..setup.clone() }, "first notification: a source"),
-        (Setup { has_interval: true, mute: Some(("08:02", "09:00")), ..setup }, "first notification: a"),
-    ] {
+    for setup in
+        [Setup { inhibit, ..setup.clone() }, Setup { has_interval: true, mute: Some(("08:02", "09:00")), ..setup }]
+    {
         let w = deferred(setup, FaultOfOne);
         w.at(149.0).await;
         w.fire(&["source"]);
 
-        w.at(800.0).await;
+        w.at(151.0).await;
 
-        assert_eq!(mails(&w), [expected]);
-        assert!(last_mail_at(&w) <= 160.0);
+        assert_eq!(mails(&w), ["first notification: a"]);
     }
 }
 
@@ -108,7 +108,7 @@ async fn a_silenced_alert_that_fires_after_its_held_resolution_is_not_sent() {
 
     w.at(800.0).await;
 
-    assert_eq!(mails(&w), ["first notification: a"]);
+    assert_eq!(mails(&w), ["first notification: a", "all alerts resolved:  / a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -142,12 +142,59 @@ async fn a_silence_stops_the_mail_once_the_attempt_at_the_flush_has_failed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_held_mail_is_retried_no_more_than_twice_a_minute_and_sent_after_ten_minutes() {
+async fn a_later_alert_or_resolution_ends_the_wait_and_gets_a_wait_of_its_own() {
+    for (interval, changed_at, flush) in [(60.0, 105.0, 120.0), (300.0, 105.0, 300.0), (60.0, 570.0, 600.0)] {
+        for (fired, ended, second) in
+            [(&["b"][..], &[][..], "new alerts added: a b"), (&[], &["a"], "all alerts resolved:  / a")]
+        {
+            let w = deferred(Setup::new(0.0, interval, 3600.0), FaultOfOne);
+            w.at(changed_at).await;
+            w.fire(fired);
+            w.resolve(ended);
+
+            w.at(flush + 590.0).await;
+            assert_eq!(mails(&w), ["first notification: a"], "{interval}, {changed_at}, {second}");
+            assert!(last_mail_at(&w) <= flush + 1.0);
+
+            w.hook(0).script([]);
+            w.at(flush + 650.0).await;
+            assert_eq!(mails(&w), ["first notification: a", second], "{interval}, {changed_at}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_fires_and_is_silenced_between_two_flushes_is_not_sent() {
     let w = deferred(Setup::new(0.0, 300.0, 3600.0), FaultOfOne);
+    w.at(100.0).await;
+    w.fire(&["b"]);
+    w.at(200.0).await;
+    silence(&w.silences, "alertname=b", w.time(2000.0)).await;
+
+    w.at(1500.0).await;
+
+    assert_eq!(mails(&w), ["first notification: a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_sends_the_mail_to_the_accepted_addresses() {
+    let w = deferred(Setup::new(0.0, 300.0, 3600.0), FaultOfOne);
+    w.at(135.0).await;
+
+    w.dispatcher.shutdown(Duration::from_secs(5)).await;
+
+    assert_eq!(w.hook(0).accepted(), ["135.0 first notification: a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_backoff_begins_again_at_each_flush_and_the_wait_ends_after_ten_minutes() {
+    let w = deferred(Setup::new(0.0, 400.0, 3600.0), FaultOfOne);
 
     w.at(800.0).await;
 
-    let times: Vec<f64> = w.hook(0).requests().iter().map(|request| request.at).filter(|at| *at > 90.0).collect();
-    assert!(times.windows(2).all(|pair| (30.0..=60.0).contains(&(pair[1] - pair[0]))), "{times:?}");
-    assert!((600.0..=660.0).contains(&last_mail_at(&w)), "{times:?}");
+    let times: Vec<f64> = w.hook(0).requests().iter().map(|request| request.at).collect();
+    let count = |from: f64, to: f64| times.iter().filter(|at| (from..to).contains(*at)).count();
+    assert_eq!(count(150.0, 400.0), 5, "{times:?}");
+    assert!(count(400.0, 420.0) >= 6, "{times:?}");
+    assert!((600.0..=650.0).contains(&last_mail_at(&w)), "{times:?}");
 }
