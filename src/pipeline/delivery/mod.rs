@@ -19,7 +19,7 @@ pub(super) mod attempt;
 mod deferral;
 mod episodes;
 pub(super) mod failed_first_attempts;
-pub(crate) mod held_mail;
+pub(super) mod held_mail;
 pub(super) mod pending;
 pub(super) mod permit;
 pub(super) mod queue;
