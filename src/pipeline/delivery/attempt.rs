@@ -38,6 +38,8 @@ pub(crate) struct Attempt {
     pub deferral: Option<Deferral>,
     /// The mail that this attempt sends instead of the group's current state; `None` unless a mail is held.
     pub held_mail: Option<HeldMail>,
+    /// Whether the node shuts down, so that a held mail has to go to the accepted recipients now.
+    pub is_stopping: bool,
     /// When this node's backoff ends; `None` if this node has not failed.
     pub retry_at: Option<Instant>,
     /// The timeout for the request to the receiver, which earlier timeouts on this node may have lengthened. The wait

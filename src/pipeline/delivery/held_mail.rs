@@ -5,7 +5,7 @@
 //! mail: the content is fixed, and no mute pauses it. A later change of the group ends the wait, and is a notification
 //! of its own, with a wait of its own.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use crate::{
     base::{
@@ -20,21 +20,45 @@ pub(crate) struct HeldMail {
     content: Arc<Content>,
     /// How often the group had been flushed when the content was built.
     pub flush: Option<u64>,
-    /// Whether the next attempt is the last one, and goes to the accepted recipients.
-    pub must_go: bool,
+    /// How often the group had been flushed when it was last compared with the content.
+    compared_at: Option<u64>,
+    /// The number of the flush that has ended the wait; `None` if none has.
+    ended_at: Option<u64>,
 }
 
 impl HeldMail {
     pub fn new(content: Content, flush: Option<u64>) -> Self {
-        HeldMail { content: Arc::new(content), flush, must_go: false }
+        HeldMail { content: Arc::new(content), flush, compared_at: flush, ended_at: None }
     }
 
-    /// Ends the wait if the group has been flushed since the mail was built, and has changed. `current` is the message
-    /// that would be built now, after `flushes` flushes.
+    /// Ends the wait if a new flush has found the group changed. `current` is the message that would be built now,
+    /// after `flushes` flushes.
     pub fn follow_group(&mut self, current: &Content, flushes: u64) {
+        if self.compared_at.replace(flushes) == Some(flushes) {
+            return;
+        }
+
         let is_same = current.firing().eq(self.content.firing()) && current.resolved().eq(self.content.resolved());
-        let has_changed = !is_same || current.has_past_firing;
-        self.must_go |= has_changed && self.flush != Some(flushes);
+        if !is_same || current.has_past_firing {
+            self.ended_at.get_or_insert(flushes);
+        }
+    }
+
+    /// Whether the wait has ended, so that the mail goes to the accepted recipients.
+    pub fn must_go(&self) -> bool {
+        self.ended_at.is_some()
+    }
+
+    /// Whether a failure now ends the mail's retries. After its wait has ended, a mail is retried until the next flush.
+    pub fn is_last_attempt(&self) -> bool {
+        self.must_go() && self.ended_at != self.compared_at
+    }
+
+    /// Whether the mail would call an alert resolved that fires again in `current`, and has no new firing alert that
+    /// makes it worth sending anyway.
+    pub fn has_become_false(&self, current: &Content) -> bool {
+        let resolved: HashSet<_> = self.content.resolved().collect();
+        !self.content.has_new_firing() && current.firing().any(|alert| resolved.contains(&alert))
     }
 
     /// Returns the content for an attempt at `now`.
@@ -47,10 +71,12 @@ impl HeldMail {
     }
 }
 
-/// Returns the wait before the next attempt. `random` sets the jitter, and is uniform in [0, 1).
+/// Returns the wait before the next attempt of the `nodes` that take turns. `random` sets the jitter, and is uniform in
+/// [0, 1).
 ///
 /// The wait grows from each flush, as Alertmanager's backoff does. A slower backoff would miss a deferral's end that
 /// Alertmanager finds, and a faster one would take more of a server's limits of connections and offers.
-pub(crate) fn back_off(since_flush: Duration, random: f64) -> Duration {
-    since_flush.mul_f64(0.5 + random / 2.0).clamp(FIRST_BACK_OFF, HELD_MAIL_BACK_OFF_MAX)
+pub(crate) fn back_off(since_flush: Duration, nodes: u32, random: f64) -> Duration {
+    let alone = since_flush.mul_f64(0.5 + random / 2.0).min(HELD_MAIL_BACK_OFF_MAX);
+    (alone / nodes).max(FIRST_BACK_OFF)
 }

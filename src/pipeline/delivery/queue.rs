@@ -111,6 +111,7 @@ impl Job {
             follows_unanswered: delivery.is_unanswered(),
             deferral: delivery.deferral(),
             held_mail: delivery.held_mail().cloned(),
+            is_stopping: delivery.is_stopping(),
             retry_at: failures.retry_at,
             limit: failures.attempt_limit,
             send_deadline: delivery.send_deadline(),
@@ -304,10 +305,9 @@ impl Deliveries {
         let jobs = &mut *self.jobs.lock();
         let mut follow_up = FollowUp::default();
         if let Some(Job { delivery, episodes, .. }) = jobs.by_key.get_mut(key) {
-            delivery.on(Event::AttemptEnded { send_deadline: attempt.send_deadline, delay: attempt.delay }, now);
-            if delivery.deferral().is_some_and(|deferral| deferral.is_obsolete(self.notifications_logged(key))) {
-                delivery.on(Event::DeferralIsObsolete, now);
-            }
+            let Attempt { send_deadline, delay, deferral, .. } = *attempt;
+            let held_mail = attempt.held_mail.as_ref();
+            delivery.on(Event::AttemptEnded { send_deadline, delay, deferral, held_mail }, now);
             follow_up = episodes.end_attempt(outcome, delivery.failures().count());
         }
 
@@ -360,12 +360,13 @@ impl Deliveries {
     /// Sends all held mails to their accepted recipients now. Returns whether any mail is still held.
     pub fn end_holds(&self) -> bool {
         let mut jobs = self.jobs.lock();
-        let held = || jobs.by_key.iter().filter_map(|(key, job)| Some((key, job.delivery.held_mail()?)));
+        let held = || jobs.by_key.iter().filter(|(_, job)| job.delivery.held_mail().is_some());
         let has_held = held().next().is_some();
 
-        let waiting: Vec<_> = held().filter(|(_, mail)| !mail.must_go).map(|(key, _)| key.clone()).collect();
+        let waiting: Vec<_> =
+            held().filter(|(_, job)| !job.delivery.is_stopping()).map(|(key, _)| key.clone()).collect();
         for key in waiting {
-            self.handle(&mut jobs, &key, Event::HoldEnds);
+            self.handle(&mut jobs, &key, Event::Stopping);
         }
         has_held
     }
@@ -539,17 +540,16 @@ impl Deliveries {
         }
 
         // Nodes that all fail share one backoff, and take turns. Alertmanagers each retry independently, so the backoff
-        // of a new firing alert is shortened until it gets as many attempts as they would make.
+        // of a new firing alert or a held mail is shortened until it gets as many attempts as they would make.
         let position = self.peer.position();
         let peers = position.others.min(PEERS_COUNTED_MAX);
-        let nodes = if has_new_firing && retry::allows_fast_retry(&failure.error) { 1 + peers } else { 1 };
+        let is_urgent = has_new_firing || attempt.held_mail.is_some();
+        let nodes = if is_urgent && retry::allows_fast_retry(&failure.error) { 1 + peers } else { 1 };
         let back_off = BackOff { longest: retry::longest_wait(interval), nodes };
 
         let peer_failures = self.peer.peer_attempts(key, log_count).failures;
-        let is_obsolete = attempt.deferral.is_some_and(|deferral| deferral.is_obsolete(log_count));
-        let held_mail = attempt.held_mail.as_ref().filter(|_| !is_obsolete);
         let random = self.random.unit_f64();
-        delivery.on(Event::Failed { failure, held_mail, log_count, peer_failures, back_off, random }, now);
+        delivery.on(Event::Failed { failure, log_count, peer_failures, back_off, random }, now);
 
         let failures = delivery.failures();
         let mut retry_at = if failure.repeats_login { now + LOGIN_PAUSE } else { failures.retry_at.unwrap_or(now) };

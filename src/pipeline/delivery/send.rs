@@ -115,7 +115,7 @@ impl SendStage {
 
     /// Whether a mail must be sent now, although the mail server has deferred some of its recipients. It then goes only
     /// to the accepted recipients. This happens at what may be the last chance to report that a now resolved alert had
-    /// fired, and in the last attempt of a held mail.
+    /// fired, and when a held mail's wait has ended.
     pub fn cannot_wait(&self, attempt: &Attempt, content: &Content) -> bool {
         let now = self.clock.monotonic();
         let Target { group, key, .. } = &attempt.target;
@@ -124,7 +124,7 @@ impl SendStage {
         // No request follows the retry deadline if a mute time interval begins there, or if this node then waits for a
         // peer.
         let retries_run_out = || retried_until().is_none_or(|until| until <= now + LONGEST_WAIT.end);
-        let must_go = attempt.held_mail.as_ref().is_some_and(|mail| mail.must_go);
+        let must_go = attempt.held_mail.as_ref().is_some_and(|mail| mail.must_go() || attempt.is_stopping);
         must_go || (content.has_past_firing && retries_run_out())
     }
 

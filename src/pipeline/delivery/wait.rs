@@ -380,7 +380,8 @@ impl WaitStage {
         let between_flushes = BetweenFlushes { target, state, entry: prior_entry, now: self.clock.monotonic() };
         let current = between_flushes.content(&self.composer, found, peer_attempts.ends_wait_until);
 
-        if attempt.deferral.is_some_and(|deferral| deferral.is_obsolete(current.log_count())) {
+        let was_sent = attempt.deferral.is_some_and(|deferral| deferral.is_obsolete(current.log_count()));
+        if was_sent || attempt.held_mail.as_ref().is_some_and(|mail| mail.has_become_false(&current)) {
             attempt.deferral = None;
             attempt.held_mail = None;
         }

@@ -219,3 +219,21 @@ async fn the_resolution_of_a_held_mail_gets_a_wait_of_its_own_on_all_nodes() {
     world.pass(70.0).await;
     assert_eq!(world.messages(), ["a/", "/a"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn all_nodes_hold_a_mail_so_that_it_outlasts_a_silence_and_the_death_of_any_two() {
+    for survivor in ALL {
+        let mut world = at_flush(RARE_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
+        let now = world.clock.now();
+        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+        world.pass(90.0).await;
+
+        world.silence(survivor, "a").await;
+        for node in ALL.into_iter().filter(|node| *node != survivor) {
+            world.kill(node).await;
+        }
+        world.pass(270.0).await;
+
+        assert_eq!(world.messages(), ["a/"], "node {survivor}");
+    }
+}

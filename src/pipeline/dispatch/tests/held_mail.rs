@@ -129,16 +129,42 @@ async fn a_silence_pauses_a_mail_in_its_first_wait_and_one_that_no_address_accep
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_silence_stops_the_mail_once_the_attempt_at_the_flush_has_failed() {
-    let w = deferred(Setup::new(0.0, 60.0, 3600.0), FaultOfOne);
-    w.at(101.0).await;
-    silence(&w.silences, "alertname=a", w.time(900.0)).await;
-    w.hook(0).refuse_until(150.0);
+async fn an_outage_during_a_silence_is_retried_until_the_flush_after_the_one_that_ends_the_wait() {
+    for (back_at, expected) in
+        [(200.0, &["first notification: a"][..]), (280.0, &["first notification: a"]), (400.0, &[])]
+    {
+        let w = deferred(Setup::new(0.0, 120.0, 3600.0), FaultOfOne);
+        w.at(121.0).await;
+        silence(&w.silences, "alertname=a", w.time(900.0)).await;
+        w.hook(0).refuse_until(back_at);
 
-    w.at(800.0).await;
+        w.at(800.0).await;
 
-    assert!(mails(&w).is_empty());
-    assert!(w.hook(0).requests().last().is_some_and(|request| (120.0..130.0).contains(&request.at)));
+        assert_eq!(mails(&w), expected, "back at {back_at}");
+        assert!(
+            w.hook(0)
+                .requests()
+                .iter()
+                .all(|request| request.at <= 360.0 && (request.at >= 240.0 || !request.accepted))
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_held_resolution_is_not_sent_once_its_alert_fires_again() {
+    let w = World::new(Setup::new(0.0, 60.0, 3600.0));
+    w.fire(&["a"]);
+    w.at(1.0).await;
+    w.hook(0).script(vec![FaultOfOne; 1000]);
+    w.resolve(&["a"]);
+    w.at(160.0).await;
+    w.fire(&["a"]);
+
+    w.at(1000.0).await;
+
+    let requests = w.hook(0).requests();
+    let accepted: Vec<_> = requests.iter().filter(|request| request.accepted).map(|one| one.firing.join(" ")).collect();
+    assert_eq!(accepted, ["a", "a"]);
 }
 
 #[tokio::test(start_paused = true)]
