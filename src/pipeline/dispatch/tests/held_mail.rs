@@ -220,6 +220,7 @@ async fn the_backoff_begins_again_at_each_flush_and_the_wait_ends_after_ten_minu
 
     let times: Vec<f64> = w.hook(0).requests().iter().map(|request| request.at).collect();
     let count = |from: f64, to: f64| times.iter().filter(|at| (from..to).contains(*at)).count();
+    assert!((0.8..2.6).contains(&times[1]), "{times:?}");
     assert_eq!(count(150.0, 400.0), 5, "{times:?}");
     assert!(count(400.0, 420.0) >= 6, "{times:?}");
     assert!((600.0..=650.0).contains(&last_mail_at(&w)), "{times:?}");
