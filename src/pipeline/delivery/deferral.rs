@@ -13,22 +13,22 @@ use crate::{
 /// The wait for a deferred recipient.
 #[derive(Clone, Copy)]
 pub(crate) struct Deferral {
-    first_wait: Wait,
+    first_wait: WaitPeriod,
     /// The highest index of a recipient at which an attempt has met its first deferral.
     index: usize,
     /// The wait for that recipient, from when an attempt first got that far.
-    wait: Wait,
+    wait: WaitPeriod,
     /// How many notifications the notification log had counted before the mail.
     log_count: u64,
 }
 
 #[derive(Clone, Copy)]
-struct Wait {
+struct WaitPeriod {
     since: Instant,
     until: Instant,
 }
 
-impl Wait {
+impl WaitPeriod {
     /// Lengthens the wait to what a reply has earned. No reply shortens it.
     fn extend(&mut self, is_long: bool) {
         let length = if is_long { THROTTLED_RECIPIENT_WAIT } else { RECIPIENT_WAIT };
@@ -42,7 +42,7 @@ impl Deferral {
     pub fn after(earlier: Option<Self>, progress: Progress, log_count: u64, now: Instant) -> Option<Self> {
         let Progress::Deferred(recipient) = progress else { return earlier };
         let index = recipient.index;
-        let from_now = Wait { since: now, until: now };
+        let from_now = WaitPeriod { since: now, until: now };
         let mut deferral = earlier.unwrap_or(Deferral { first_wait: from_now, index, wait: from_now, log_count });
 
         if now <= deferral.first_wait.until {
