@@ -71,8 +71,8 @@ impl HeldMail {
     }
 }
 
-/// Returns the wait before the next attempt of the `nodes` that take turns. `random` sets the jitter, and is uniform in
-/// [0, 1).
+/// Returns the wait before a held mail's next attempt. `nodes` is the number of nodes that take turns. `random` sets
+/// the jitter, and is uniform in [0, 1).
 ///
 /// The wait grows from each flush, as Alertmanager's backoff does. A slower backoff would miss a deferral's end that
 /// Alertmanager finds, and a faster one would take more of a server's limits of connections and offers.

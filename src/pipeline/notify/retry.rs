@@ -8,6 +8,9 @@
 //! The nodes take turns within that one backoff, whereas Alertmanagers each retry independently. So that a new firing
 //! alert gets as many attempts as k Alertmanagers would make, k nodes use the factor 1 + 0.5 / k, and a k-th of the
 //! longest wait.
+//!
+//! A mail with a deferred recipient skips the first steps, and has a backoff of its own once it is held
+//! (`delivery::held_mail`).
 
 use std::{collections::VecDeque, time::Duration};
 
