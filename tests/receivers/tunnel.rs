@@ -44,6 +44,7 @@ fn tls() -> Arc<ServerConfig> {
     let make = || {
         let certified = rcgen::generate_simple_self_signed(["vendor.test".to_owned()]).unwrap();
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(certified.signing_key.serialize_der()));
+        #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
         let config = config.with_no_client_auth().with_single_cert(vec![certified.cert.der().clone()], key);

@@ -42,6 +42,7 @@ pub struct Smtp {
 impl Smtp {
     pub fn start(offer: Offer) -> Smtp {
         let key = rcgen::generate_simple_self_signed(vec!["localhost".to_owned(), "127.0.0.1".to_owned()]).unwrap();
+        #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
         let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .unwrap()

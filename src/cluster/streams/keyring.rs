@@ -8,7 +8,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use chacha20poly1305::{
-    Key, KeyInit, XChaCha20Poly1305, XNonce,
+    KeyInit, XChaCha20Poly1305, XNonce,
     aead::{Aead, Payload},
 };
 use sha2::{Digest as _, Sha256};
@@ -49,7 +49,7 @@ impl SecretKey {
         }
 
         let key = Sha256::digest([b"carillon cluster key ", secret].concat());
-        Ok(SecretKey(Some(XChaCha20Poly1305::new(Key::from_slice(&key)))))
+        Ok(SecretKey(Some(XChaCha20Poly1305::new(&key))))
     }
 
     /// Parses the text of a secret file, which has one or two secrets, one per line. Empty lines and `#` comments are
@@ -106,7 +106,7 @@ impl Keyring {
         }
 
         // Fails only at 256 GiB, and the reader rejects an empty result.
-        let sealed = key.encrypt(XNonce::from_slice(&nonce), Payload { msg: &body, aad: head }).unwrap_or_default();
+        let sealed = key.encrypt(&XNonce::from(nonce), Payload { msg: &body, aad: head }).unwrap_or_default();
 
         let mut out = Vec::with_capacity(NONCE_BYTES + sealed.len());
         out.extend_from_slice(&nonce);
@@ -116,9 +116,9 @@ impl Keyring {
 
     /// Decrypts `sealed`. Returns `None` unless one of the keys encrypted it with `head` as the associated data.
     pub fn open(&self, head: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        let (nonce, body) = sealed.split_at_checked(NONCE_BYTES)?;
+        let (nonce, body) = sealed.split_first_chunk::<NONCE_BYTES>()?;
         let payload = || Payload { msg: body, aad: head };
-        self.keys.iter().find_map(|SecretKey(key)| key.as_ref()?.decrypt(XNonce::from_slice(nonce), payload()).ok())
+        self.keys.iter().find_map(|SecretKey(key)| key.as_ref()?.decrypt(&XNonce::from(*nonce), payload()).ok())
     }
 }
 

@@ -129,7 +129,7 @@ impl Messages {
     fn group(&self, out: &mut impl Encoder, group: &Group) {
         out.string((1, "groupKey"), &group.key);
         self.labels(out, (2, "groupLabels"), &group.labels);
-        out.string((3, "groupId"), &format!("{:x}", Sha256::digest(group.key.as_bytes())));
+        out.string((3, "groupId"), &hex::encode(Sha256::digest(group.key.as_bytes())));
         out.string((4, "receiverName"), &group.receiver);
     }
 

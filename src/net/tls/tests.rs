@@ -8,7 +8,7 @@ use rcgen::{
 };
 use rustls::{
     SupportedProtocolVersion,
-    crypto::ring::{default_provider, sign::any_supported_type},
+    crypto::ring::sign::any_supported_type,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
@@ -80,7 +80,8 @@ fn options<'a>() -> ServerOptions<'a> {
 
 /// Runs our client's handshake with `server`, trusting the PEM `roots`. `None` skips verification.
 async fn connect(server: &Peer, roots: Option<&str>, version: Version) -> io::Result<()> {
-    let config = rustls::ServerConfig::builder_with_provider(default_provider().into());
+    #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
+    let config = rustls::ServerConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
     let config = config.with_protocol_versions(&[version]).unwrap().with_no_client_auth();
     let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.with_cert_resolver(server.for_rustls())));
 
@@ -103,7 +104,8 @@ async fn accept(client: &Peer, roots: Option<&str>, version: Version) -> io::Res
 
     let mut trusted = rustls::RootCertStore::empty();
     trusted.add(own_authority.der().clone()).unwrap();
-    let config = rustls::ClientConfig::builder_with_provider(default_provider().into());
+    #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
+    let config = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
     let config = config.with_protocol_versions(&[version]).unwrap().with_root_certificates(trusted);
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config.with_client_cert_resolver(client.for_rustls())));
 

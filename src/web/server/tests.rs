@@ -408,6 +408,7 @@ async fn over_tls(
 ) -> Result<String, String> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(server.cert.as_bytes()).unwrap()).unwrap();
+    #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
     let builder = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
         .with_safe_default_protocol_versions()
         .unwrap()

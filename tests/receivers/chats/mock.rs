@@ -7,7 +7,7 @@ use carillon::{
     base::clock::{Clock, Time},
     integrations::Notifier,
 };
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 

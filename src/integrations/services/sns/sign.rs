@@ -1,6 +1,6 @@
 //! AWS Signature Version 4 for a posted form, which is the only kind of request that SNS and STS need.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit as _, Mac};
 use http::{
     HeaderMap, HeaderName, HeaderValue,
     header::{AUTHORIZATION, CONTENT_TYPE},

@@ -312,6 +312,7 @@ pub(crate) fn self_signed_ca(name: &str) -> Identity {
 /// Returns the TLS configuration of a server with `identity`. With `clients`, it requires client certificates from that
 /// authority.
 pub(crate) fn server_config(identity: &Identity, clients: Option<&Authority>) -> Arc<ServerConfig> {
+    #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =
         ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions().unwrap();

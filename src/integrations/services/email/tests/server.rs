@@ -238,6 +238,7 @@ pub(super) fn certificates(name: &str, versions: &[&'static rustls::SupportedPro
     let key = KeyPair::generate().unwrap();
     let leaf = CertificateParams::new(vec![name.to_owned()]).unwrap().signed_by(&key, &ca).unwrap();
 
+    #[expect(deprecated, reason = "the other end of a test needs no post-quantum algorithms")]
     let server = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_protocol_versions(versions)
         .unwrap()
