@@ -109,6 +109,9 @@ mod tests {
             ("alertname=A instance=10.0.0.1:80 service=s", "A service=s instance=10.0.0.1:80"),
             ("alertname=A instance=10.0.0.1:80 namespace=n pod=p", "A pod=p"),
             ("alertname=A disk=x pod=1;alertname=A disk=y pod=1;alertname=A disk=x pod=2", "A pod=1 disk=x"),
+            ("alertname=A __uid__=1 rule=x;alertname=A __uid__=2 rule=y", "A rule=x"),
+            ("alertname=A __uid__=1 job=j", "A job=j"),
+            ("alertname=A __uid__=1 rule=x;alertname=A __uid__=2 rule=x", "A rule=x __uid__=1"),
             ("alertname=A", "A"),
         ] {
             let read = |text: &'static str| text.split(' ').filter_map(|pair| pair.split_once('=')).collect::<Labels>();

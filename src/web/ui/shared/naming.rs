@@ -42,7 +42,8 @@ pub fn identifying(labels: &Labels) -> Vec<(&str, &str)> {
     pairs.sort_by_cached_key(|(name, value)| {
         let rank = IDENTIFYING.iter().position(|other| other == name);
         let is_named = rank.is_some() && !matches!(*name, "container" | "service") && alertname.contains(name);
-        (!is_named && is_technical(labels, (name, value)), !is_named, rank.unwrap_or(IDENTIFYING.len()))
+        let means_little = !is_named && is_technical(labels, (name, value));
+        (is_internal(name), means_little, !is_named, rank.unwrap_or(IDENTIFYING.len()))
     });
     pairs
 }
@@ -58,8 +59,13 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
         "pod" | "container" | "service" => {
             value.contains(OF_OBJECTS) || (value.contains("exporter") && !is_of_objects())
         }
-        _ => TECHNICAL.contains(&name),
+        _ => TECHNICAL.contains(&name) || is_internal(name),
     }
+}
+
+/// Whether `name` stands between double underscores, as the ids do that Grafana adds to its alerts.
+fn is_internal(name: &str) -> bool {
+    name.starts_with("__") && name.ends_with("__")
 }
 
 /// Whether `instance` is only the IP address and port of a Kubernetes pod or node that another label names.
