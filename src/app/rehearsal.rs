@@ -50,8 +50,8 @@ pub struct Script {
     pub end: Time,
     pub firings: Vec<Firing>,
     pub silences: Vec<ScriptedSilence>,
-    /// Whether the node runs with `--silences.send-resolved`.
-    pub silences_send_resolved: bool,
+    /// Whether the node runs with `--no-silences.send-resolved`.
+    pub silences_hold_ends: bool,
     /// The maximum real time that the rehearsal may take, or `None` for no limit.
     pub time_limit: Option<Duration>,
 }
@@ -338,7 +338,7 @@ fn open(
     };
     let flags = format!("--cluster.listen-address= --data.maintenance-interval=12h --enable-feature={feature}");
     let mut options = Options::of_line(&flags).map_err(|error| RehearsalError::Other(error.to_string()))?;
-    options.silences_send_resolved = script.silences_send_resolved;
+    options.silences_send_resolved = !script.silences_hold_ends;
 
     let sent = sink.clone();
     let decided = sink.clone();

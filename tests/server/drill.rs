@@ -238,7 +238,7 @@ fn after_a_second_ctrl_c_no_notification_fails() {
     wait_for("the alerts end", LIMIT, || (site.server.get("/api/v2/alerts") == json!([])).then_some(()));
     drill.signal("-INT");
     assert_eq!(drill.exit_code(), 2);
-    assert!(drill.errors().contains("--silences.send-resolved"));
+    assert!(drill.errors().contains("now mutes the alerts of this drill"));
 
     pass(Duration::from_secs(7));
     assert_eq!(site.failed_requests(), 0.0);

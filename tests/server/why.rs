@@ -87,7 +87,7 @@ fn no_match_gets_a_hint_and_many_get_an_overview_beside_what_scripts_read() {
 #[test]
 fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
     for (flags, words) in
-        [(&[][..], "waits for the silence"), (&["--silences.send-resolved"], "is due by the next flush")]
+        [(&["--no-silences.send-resolved"][..], "waits for the silence"), (&[], "is due by the next flush")]
     {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook, 0));

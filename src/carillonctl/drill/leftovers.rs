@@ -20,9 +20,6 @@ const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
 /// user is waiting.
 const NODE_TIME_MAX: Duration = Duration::from_secs(3);
 
-const REMEDY: &str = "Their retries raise your alert about failing notifications, such as CarillonNothingDelivered, \
-                      until you remove the drill's route or another drill accepts them.";
-
 /// Cleans up after a drill: silences its test alerts if a node may still notify of them, and warns of alerts and
 /// silences that remain on the nodes. The silence is posted to the first of `servers` that accepts it.
 pub async fn clean_up(run: &Run, record: &Record, servers: Vec<Server>) {
@@ -42,11 +39,13 @@ pub async fn clean_up(run: &Run, record: &Record, servers: Vec<Server>) {
     terminal::warn(&match silence(run, servers).await {
         Ok(id) => format!(
             "some notifications have not arrived. To stop their retries, the silence {id} now mutes the alerts of this \
-             drill. Let it run out.\nThat does not stop nodes with --silences.send-resolved. {REMEDY}"
+             drill. Let it run out."
         ),
         Err(why) => format!(
             "some notifications have not arrived, and the alerts of this drill could not be silenced: {why}\nSilence \
-             {RUN_LABEL}=\"{}\" for {}, or else the nodes go on sending. {REMEDY}",
+             {RUN_LABEL}=\"{}\" for {}, or else the nodes go on sending. Their retries raise your alert about \
+             failing notifications, such as CarillonNothingDelivered, until you remove the drill's route or another \
+             drill accepts them.",
             run.id,
             length(SILENCE_LENGTH)
         ),

@@ -6,7 +6,8 @@ pub(super) enum Kind {
     Text,
     Duration,
     Number,
-    /// A switch without a value. The field is the name of the flag that negates it.
+    /// A switch without a value. The field is the name of the flag that negates it. A switch is off unless its
+    /// default is `true`.
     Bool(&'static str),
     Repeated,
 }
@@ -67,8 +68,8 @@ pub(super) const FLAGS: &[Flag] = &[
     flag(
         "silences.send-resolved",
         Bool("no-silences.send-resolved"),
-        "",
-        "Send the resolution of a silenced alert to the receivers that were notified of it.",
+        "true",
+        "Send the resolution of a silenced alert to the receivers that were notified of it. On by default.",
     ),
     flag("log.silences", Bool("no-log.silences"), "", "Log each change of a silence."),
     flag("alerts.gc-interval", Duration, "30m", "Time between removals of resolved alerts."),

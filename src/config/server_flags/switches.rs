@@ -66,6 +66,18 @@ mod tests {
     }
 
     #[test]
+    fn resolutions_pass_silences_unless_the_last_flag_forbids_it() {
+        let (on, off) = ("--silences.send-resolved", "--no-silences.send-resolved");
+        for (line, expected) in
+            [("--log.silences".to_owned(), true), (off.to_owned(), false), (format!("{off} {on}"), true)]
+        {
+            let options = Options::of_line(&line).unwrap();
+            let shown = options.flags.iter().find(|flag| flag.name == "silences.send-resolved").unwrap();
+            assert_eq!((options.silences_send_resolved, shown.is_default), (expected, expected), "{line}");
+        }
+    }
+
+    #[test]
     fn only_the_switches_that_the_manual_marks_as_own_take_a_value() {
         let manual = include_str!("../../../docs/flags.md");
 

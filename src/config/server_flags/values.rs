@@ -67,7 +67,8 @@ impl Values<'_> {
             Kind::Repeated => self.list(flag.name).join(", "),
             _ => self.text(flag.name),
         };
-        let default = if matches!(flag.kind, Kind::Bool(_)) { "false" } else { flag.default };
+        let default =
+            if matches!(flag.kind, Kind::Bool(_)) && flag.default.is_empty() { "false" } else { flag.default };
         let is_default = value == default;
 
         let may_have_password = matches!(flag.name, "web.external-url" | "shadow.of") && value.contains('@');
@@ -87,7 +88,10 @@ impl Values<'_> {
     }
 
     pub fn bool(&self, name: &str) -> bool {
-        self.0.get_flag(name)
+        match Self::flag(name) {
+            Flag { kind: Kind::Bool(negation), default: "true", .. } => !self.0.get_flag(negation),
+            _ => self.0.get_flag(name),
+        }
     }
 
     /// Compiles the value of the flag `name` as an anchored regular expression. `None` if the value is empty.

@@ -39,6 +39,7 @@ use crate::{
     alert::{
         Fingerprint, Labels,
         matcher::{Matcher, MatcherError, ParseMode},
+        own::is_drill_alert,
     },
     base::{
         clock::{Clock, Time, delta},
@@ -424,11 +425,12 @@ impl Silences {
         (ids, found.iter().map(start).min().flatten())
     }
 
-    /// Whether a receiver that was notified of an alert gets its resolution despite a silence
-    /// (`--silences.send-resolved`).
+    /// Whether a receiver that was notified of the alert with `labels` gets its resolution despite a silence
+    /// (`--silences.send-resolved`). That never holds for the alerts of a drill, which silences them when its webhook
+    /// closes.
     #[must_use]
-    pub fn lets_ends_pass(&self) -> bool {
-        self.config.send_resolved
+    pub fn lets_end_pass(&self, labels: &Labels) -> bool {
+        self.config.send_resolved && !is_drill_alert(labels)
     }
 
     /// The silences that match these labels and are pending, active, or ended within [`END_KEPT_FOR`].

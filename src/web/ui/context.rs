@@ -115,9 +115,9 @@ impl<'a> Context<'a> {
         self.handles.silences.get(id).map(|(silence, _)| silence)
     }
 
-    /// Whether the node runs with `--silences.send-resolved`.
-    pub fn silences_send_resolved(&self) -> bool {
-        self.handles.silences.lets_ends_pass()
+    /// Whether the resolution of the alert with `labels` is notified despite a silence.
+    pub fn end_passes_silences(&self, labels: &Labels) -> bool {
+        self.handles.silences.lets_end_pass(labels)
     }
 
     /// Returns the pending, active and recently expired silences that match `labels`. See

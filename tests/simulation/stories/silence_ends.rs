@@ -71,7 +71,7 @@ fn an_alert_that_resolved_meanwhile_is_notified_as_resolved(nodes: usize) {
     site.until(100);
     site.resolve("Disk/a");
     site.until(340);
-    site.assert_sent(&[(30, "Disk/a"), (210, "Disk/a resolved")]);
+    site.assert_sent(&[(30, "Disk/a"), (150, "Disk/a resolved")]);
 }
 
 fn a_kill_at_the_end_leaves_one_notification(nodes: usize) {

@@ -46,7 +46,7 @@ structure! {
         duration: Option<PromDuration>;
         alerts: Vec<Alert>;
         silences: Vec<Silence>;
-        silences_send_resolved: bool;
+        silences_send_resolved: bool = true;
         expected_notifications: Option<Vec<Expected>>;
     }
 }

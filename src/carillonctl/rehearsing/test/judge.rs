@@ -102,7 +102,7 @@ fn script(test: &Test) -> Script {
 
     let firings = test.alerts.iter().map(firing).collect();
     let silences = test.silences.iter().map(silence).collect();
-    Script { start, end, firings, silences, silences_send_resolved: test.silences_send_resolved, time_limit: None }
+    Script { start, end, firings, silences, silences_hold_ends: !test.silences_send_resolved, time_limit: None }
 }
 
 /// Checks `expected_receivers` and `expected_inhibited` of each alert, and returns a line for each mismatch.

@@ -69,11 +69,11 @@ fn the_end_of_a_drills_alert_does_not_outlast_a_long_silence() {
 }
 
 #[test]
-fn a_test_can_let_resolutions_pass_silences() {
-    let test = |is_on: bool| {
+fn resolutions_pass_silences_unless_the_test_forbids_it() {
+    let test = |key: &str| {
         format!(
             "
-- silences_send_resolved: {is_on}
+- {key}
   alerts: [{{labels: {{alertname: A, severity: critical}}, until: 2m}}]
   silences: [{{matchers: [alertname=A], from: 1m}}]
   expected_notifications:
@@ -82,8 +82,10 @@ fn a_test_can_let_resolutions_pass_silences() {
         )
     };
 
-    for is_on in [true, false] {
-        let (text, passes) = run("", &test(is_on));
+    for (key, is_on) in
+        [("name: a", true), ("silences_send_resolved: true", true), ("silences_send_resolved: false", false)]
+    {
+        let (text, passes) = run("", &test(key));
         assert_eq!(passes, is_on, "{text}");
     }
 }

@@ -12,8 +12,12 @@ const ALL: [usize; 3] = [0, 1, 2];
 impl World {
     /// Starts a cluster with a retention of 100 s, whose nodes run their maintenance at different times.
     async fn short_lived() -> Self {
+        World::with_flags(" --data.retention=100s --data.maintenance-interval=45s --alerts.gc-interval=45s").await
+    }
+
+    async fn with_flags(flags: &'static str) -> Self {
         let mut world = World::named(["n0", "n1", "n2"], ONE_GROUP, [0; 3]).await;
-        world.flags = " --data.retention=100s --data.maintenance-interval=45s --alerts.gc-interval=45s";
+        world.flags = flags;
         world.replace_all().await;
         world
     }
@@ -76,7 +80,9 @@ async fn new_nodes_resolve_an_alert_that_was_silenced_for_longer_than_the_retent
 #[ignore = "long tier"]
 async fn new_nodes_resolve_an_alert_that_has_ended_under_a_silence_long_before_they_came() {
     for is_explicit in [true, false] {
-        let mut world = World::short_lived().await;
+        let mut world = World::with_flags(
+            " --data.retention=100s --data.maintenance-interval=45s --alerts.gc-interval=45s --no-silences.send-resolved",
+        ).await;
         world.fire(&ALL, "A");
         world.pass(30.0).await;
         world.silence(0, "A").await;

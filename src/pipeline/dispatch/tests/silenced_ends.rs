@@ -105,3 +105,15 @@ async fn a_firing_that_was_silenced_before_its_delivery_is_not_sent_when_it_ends
     w.at(100.0).await;
     assert_eq!((w.hook(0).accepted(), w.groups()), (vec![], 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_drills_alert_passes_no_silence() {
+    let w = world();
+    w.fire(&["CarillonDrill"]);
+    w.at(1.0).await;
+    silence(&w.silences, "alertname=CarillonDrill", w.time(100.0)).await;
+    w.resolve(&["CarillonDrill"]);
+
+    w.at(50.0).await;
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: CarillonDrill"]);
+}

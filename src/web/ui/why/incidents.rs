@@ -166,7 +166,7 @@ impl Explanation<'_> {
         let matching = self.cx.matching_silences(self.labels);
         let silences = matching.into_iter().filter(|one| one.silences_at(time.now) && one.acknowledgement().is_none());
         let longest = silences.max_by_key(|one| one.ends_at);
-        let passes_silence = longest.is_some() && self.cx.silences_send_resolved();
+        let passes_silence = longest.is_some() && self.cx.end_passes_silences(self.labels);
 
         Some(if !passes_silence && let Some(silence) = longest {
             html!(

@@ -191,7 +191,7 @@ impl<'a> Forecast<'a> {
             };
 
             let passes_silences = |alert: &Entry| {
-                self.cx.silences_send_resolved()
+                self.cx.end_passes_silences(alert.labels())
                     && entry.is_some_and(|entry| entry.has_as_firing(AlertHash::of(alert.labels())))
             };
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
