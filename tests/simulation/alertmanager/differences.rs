@@ -30,10 +30,11 @@ pub enum Difference {
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
-pub const ROWS: [(Difference, &str); 10] = [
+pub const ROWS: [(Difference, &str); 11] = [
     (Difference::NewFiring, "alert fires again, and the receiver was not notified of its end"),
     (Difference::ReminderAfterSilence, "alert still fires when its silence ends"),
     (Difference::ResolvedAfterMute, "notified alert resolves while muted"),
+    (Difference::EndsPassSilences, "notified alert resolves while silenced"),
     (Difference::EndOnce, "a resolution is posted again, or another integration of the receiver fails"),
     (Difference::RepeatOnTime, "`repeat_interval` that is a multiple of `group_interval`"),
     (Difference::ReloadKeepsTimers, "reload"),
@@ -44,8 +45,7 @@ pub const ROWS: [(Difference, &str); 10] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 8] = [
-    (Difference::EndsPassSilences, "notified alert resolves while silenced, with `--silences.send-resolved`"),
+pub const RARE_ROWS: [(Difference, &str); 7] = [
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
@@ -62,14 +62,10 @@ pub struct Differences(u32);
 impl Differences {
     pub const NONE: Self = Differences(0);
     /// Carillon with its default flags.
-    pub const ALL: Self = Differences(u32::MAX).without(Difference::EndsPassSilences);
+    pub const ALL: Self = Differences(u32::MAX);
 
     pub fn has(self, difference: Difference) -> bool {
         self.0 & (1 << difference as u32) != 0
-    }
-
-    pub fn with(self, difference: Difference) -> Self {
-        Differences(self.0 | (1 << difference as u32))
     }
 
     pub const fn without(self, difference: Difference) -> Self {

@@ -30,7 +30,7 @@ impl Life {
 
     /// Nodes fail in it, but one always stays up. Where no receiver answers with errors, one may be slow or hang.
     pub fn drawn(seed: u64) -> Self {
-        let mut life = Life::with_failing_nodes(seed).perhaps_with_passing_ends(seed);
+        let mut life = Life::with_failing_nodes(seed).perhaps_with_holding_silences(seed);
         let mut rng = Rng::new(seed, 44);
 
         let has_errors = life.steps.iter().any(|step| matches!(step, Step::Answer(..)));
@@ -53,7 +53,7 @@ impl Life {
         while life.steps.len() < length {
             life = life.then([outage_step(&mut rng)]);
         }
-        life.perhaps_with_passing_ends(seed)
+        life.perhaps_with_holding_silences(seed)
     }
 
     /// Every fourth life has outages. The others are those of [`Life::drawn`], without slow receivers.
@@ -67,9 +67,9 @@ impl Life {
         life
     }
 
-    fn perhaps_with_passing_ends(mut self, seed: u64) -> Self {
-        if Rng::new(seed, 45).chance(25) {
-            self.settings.insert(Setting::EndsPassSilences);
+    fn perhaps_with_holding_silences(mut self, seed: u64) -> Self {
+        if !Rng::new(seed, 45).chance(75) {
+            self.settings.insert(Setting::SilencesHoldEnds);
         }
         self
     }
@@ -146,7 +146,7 @@ impl Life {
 
             life = life.then([step]);
         }
-        life.perhaps_with_passing_ends(seed)
+        life.perhaps_with_holding_silences(seed)
     }
 
     /// A life without steps, which has these settings and perhaps more.

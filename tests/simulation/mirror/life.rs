@@ -55,8 +55,8 @@ pub enum Setting {
     PlantedFault,
     /// The nodes keep their decision logs.
     Decisions,
-    /// The nodes run with `--silences.send-resolved`.
-    EndsPassSilences,
+    /// The nodes run with `--no-silences.send-resolved`.
+    SilencesHoldEnds,
     /// `group_wait` is long enough for a failing receiver to come back in it.
     LongWait,
 }

@@ -125,11 +125,11 @@ fn wrong_at_end(
     (is_open && was_answered && takes_ends && !is_kept_open).then_some("a slow receiver's incident is left open")
 }
 
-/// With `--silences.send-resolved`: whether the last message to the same destination has firings that go on, all muted.
+/// If ends pass silences: whether the last message to the same destination has firings that go on, all muted.
 fn is_kept_open(life: &Life, model: &Course, ours: &[Delivery], message: &Delivery) -> bool {
     let last = ours.iter().rfind(|one| one.url == message.url && one.group_key == message.group_key);
     let notified = last.into_iter().flat_map(|last| &last.alerts).filter(|said| said.fires);
     let mut lasting =
         notified.filter_map(|said| model.last_view_of(said.alert.0)).filter(|view| view.is_firing()).peekable();
-    life.has(Setting::EndsPassSilences) && lasting.peek().is_some() && lasting.all(|view| view.is_muted)
+    !life.has(Setting::SilencesHoldEnds) && lasting.peek().is_some() && lasting.all(|view| view.is_muted)
 }

@@ -42,9 +42,8 @@ impl Player {
             return Program::Carillon;
         };
 
-        // Alertmanager itself has no such flag.
-        if life.has(Setting::EndsPassSilences) && switches != Differences::NONE {
-            switches = switches.with(Difference::EndsPassSilences);
+        if life.has(Setting::SilencesHoldEnds) {
+            switches = switches.without(Difference::EndsPassSilences);
         }
         Program::Specified(switches)
     }
@@ -150,7 +149,7 @@ fn start_station(life: &Life, around: &Around, index: usize, rng: &mut Rng) -> S
     // A flush of a cluster lasts longer than that of one node, by the waits for the positions.
     station.peer_timeout = 2 * SECOND;
     station.keeps_decisions = life.has(Setting::Decisions);
-    station.silences_send_resolved = life.has(Setting::EndsPassSilences);
+    station.silences_send_resolved = !life.has(Setting::SilencesHoldEnds);
 
     station.start(around, 0, rng);
     station

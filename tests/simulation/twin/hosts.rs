@@ -77,7 +77,7 @@ impl Station {
             clock_error: Correction::default(),
             peer_timeout: 15 * SECOND,
             keeps_decisions: false,
-            silences_send_resolved: false,
+            silences_send_resolved: true,
             command_line: None,
             model_timers: Timers { gc_interval: life.gc_interval, ..Timers::default() },
             file,
@@ -131,8 +131,8 @@ impl Station {
             flags.extend(peers.iter().map(|peer| format!(" --cluster.peer={}", address_of(*peer))));
             flags.extend(self.host.is_named.then(|| format!(" --cluster.peer-name=n{}", self.index)));
         }
-        if self.silences_send_resolved {
-            flags += " --silences.send-resolved";
+        if !self.silences_send_resolved {
+            flags += " --no-silences.send-resolved";
         }
         flags
     }

@@ -7,7 +7,7 @@ use crate::{
         life::{
             Fault::Pause,
             Life,
-            Setting::{self, EndsPassSilences, InhibitorInGroup, LoadBalancer, ThreeNodes},
+            Setting::{self, InhibitorInGroup, LoadBalancer, ThreeNodes},
             Step::{self, Answer, Expire, Fire, Flush, Node, Reload, Resolve, Silence, Wait},
         },
         play,
@@ -28,7 +28,7 @@ fn escalation() -> Life {
 
 /// One of two alerts is silenced and the other ends. Then a third one fires.
 fn repair() -> Life {
-    life(&[EndsPassSilences], &[Fire(0), Fire(1), Flush, Silence(1), Resolve(0), Flush, Fire(3)])
+    life(&[], &[Fire(0), Fire(1), Flush, Silence(1), Resolve(0), Flush, Fire(3)])
 }
 
 fn verdict_with(life: &Life, damage: impl FnOnce(&mut Vec<Delivery>)) -> Verdict {
