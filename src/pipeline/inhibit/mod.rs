@@ -44,8 +44,8 @@ pub struct Inhibitor {
     hasher: RandomState,
     sources: RwLock<Sources>,
     /// The alerts that existed before this node's restart and may be targets of an inhibition rule. A source alert that
-    /// was loaded from disk and not posted since may have ended meanwhile. Unless it is a one-time event, such a source
-    /// may therefore inhibit only the alerts in this map.
+    /// was loaded from disk and not posted since may have ended meanwhile. Such a source may therefore inhibit only the
+    /// alerts in this map. That also holds for a one-time event, whose resolution is not posted again either.
     restored: RwLock<HashMap<Fingerprint, Arc<Entry>>>,
 }
 
@@ -233,7 +233,7 @@ impl Inhibitor {
         // that fired before the restart, but no new ones.
         let target = LazyCell::new(|| self.restored.read().get(&labels.fingerprint()).cloned());
         let reaches = |source: &Entry| {
-            !source.may_be_stale(lookup.now)
+            source.source() != Source::Disk
                 || target.as_ref().is_some_and(|target| {
                     target.source() == Source::Disk || (target.was_restored() && source.is_in_grace(lookup.now))
                 })

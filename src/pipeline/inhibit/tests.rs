@@ -259,3 +259,26 @@ fn only_a_rule_that_names_the_alarm_for_an_undelivered_alert_applies_to_it() {
         "alertname=NotificationUndelivered"
     ));
 }
+
+#[test]
+fn an_event_from_disk_inhibits_only_what_fired_before_the_restart() {
+    let from_disk = |text| Arc::new(Entry::from_record(alert(text, 86_400).alert(), Source::Disk));
+    let (event, old) = (from_disk("alertname=Maintenance"), from_disk("alertname=Down host=old"));
+    assert!(event.lock().is_event());
+    event.set_grace(Some(at(10)));
+
+    let inhibitor = Inhibitor::new(&[rule("alertname=Maintenance", "alertname=Down", &[])]);
+    inhibitor.observe(&event);
+    inhibitor.observe(&old);
+    let inhibited = |now| {
+        ["old", "new"]
+            .map(|host| inhibitor.inhibited_by(&labels(&format!("alertname=Down host={host}")), at(now)).is_some())
+    };
+    assert_eq!(inhibited(20), [true, false]);
+
+    old.set_source(Source::Peer);
+    assert_eq!((inhibited(5), inhibited(20)), ([true, false], [false, false]));
+
+    event.set_source(Source::Peer);
+    assert_eq!(inhibited(20), [true, true]);
+}
