@@ -83,7 +83,6 @@ fn hash_of(labels: &Labels) -> u64 {
 /// A source of inhibitions from before a restart.
 struct Stored {
     alert: Alert,
-    is_event: bool,
     inhibits_until: Wall,
 }
 
@@ -165,17 +164,15 @@ impl Alerts {
 
         for alert in unresolved {
             let is_posted_once_by_script = are_from_scripts && alert.came_at == alert.posted_at;
-            let is_event = differences.has(Difference::EventsLast) && is_posted_once_by_script && now < alert.ends_at;
+            let is_event = is_posted_once_by_script && now < alert.ends_at;
 
-            let grace = ((alert.ends_at - alert.posted_at) / 2).clamp(10_000, 120_000);
-            let inhibits_until = if is_event {
-                alert.ends_at
-            } else if differences.has(Difference::GraceInhibits) {
-                now + grace
+            let grace = if is_event {
+                ((alert.ends_at - now) / 2).min(10_000)
             } else {
-                now
+                ((alert.ends_at - alert.posted_at) / 2).clamp(10_000, 120_000)
             };
-            self.stored.insert(alert.hash, Stored { alert, is_event, inhibits_until });
+            let inhibits_until = if differences.has(Difference::GraceInhibits) { now + grace } else { now };
+            self.stored.insert(alert.hash, Stored { alert, inhibits_until });
         }
     }
 
@@ -192,11 +189,8 @@ impl Alerts {
     /// The alerts that fire, and those from before a restart that still count for this target.
     fn sources_for(&self, target: &Labels, now: Wall) -> impl Iterator<Item = &Alert> {
         let firing = self.by_hash.values().filter(move |source| source.ends_at > now);
-        let stored = self
-            .stored
-            .values()
-            .filter(move |source| now < source.inhibits_until)
-            .filter(|source| source.is_event || self.known.contains(target));
+        let stored =
+            self.stored.values().filter(move |source| now < source.inhibits_until && self.known.contains(target));
         firing.chain(stored.map(|source| &source.alert))
     }
 }

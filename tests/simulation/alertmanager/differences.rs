@@ -20,7 +20,6 @@ pub enum Difference {
     Retry429,
     StartsOver,
     NewAlertWhileMuted,
-    EventsLast,
     GraceInhibits,
     NoSecondPage,
     HeldEnds,
@@ -45,9 +44,8 @@ pub const ROWS: [(Difference, &str); 11] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 7] = [
+pub const RARE_ROWS: [(Difference, &str); 6] = [
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
-    (Difference::EventsLast, "event after a restart"),
     (Difference::GraceInhibits, "inhibition after a restart"),
     (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),
     (Difference::HeldEnds, "alert expires, and a post may have been missed"),

@@ -9,7 +9,6 @@
 //!
 //! | switch | what it allows |
 //! |---|---|
-//! | `EventsLast` | an event inhibits until its end |
 //! | `GraceInhibits` | during its grace period, a stored source inhibits what fired before |
 //! | `NoSecondPage` | no second page if the receiver has the alert as firing, and its end fell into the downtime |
 //! | `HeldEnds` | the "resolved" of an expired alert is held |
