@@ -767,3 +767,21 @@ async fn with_acknowledgements_off_they_are_ordinary_silences_wherever_they_come
     let (ids, acknowledged_at) = silences.silencing(alert.fingerprint(), &alert, at(1010));
     assert_eq!((ids.len(), acknowledged_at), (3, None));
 }
+
+#[test]
+fn only_a_matcher_that_rejects_the_empty_value_mutes_the_fallback() {
+    let namesake = labels(&[("alertname", "NotificationUndelivered"), ("receiver", "pager")]);
+    let alarm = labels(&[("alertname", "NotificationUndelivered"), ("receiver", "pager"), ("undelivered_id", "1")]);
+
+    for (text, mutes_alarm) in [
+        ("env!=prod", false),
+        (r#"env!~"prod|live",team="",alertname=~".*""#, false),
+        ("env!=prod,receiver=pager", true),
+        (r#"alertname!="""#, true),
+        (r#"alertname=~"Notif.+""#, true),
+    ] {
+        let silence = silence("1", text, 0, 10, 0);
+        assert_eq!((silence.matches(&alarm), silence.matches_once(&alarm)), (mutes_alarm, mutes_alarm), "{text}");
+        assert!(silence.matches(&namesake), "{text}");
+    }
+}

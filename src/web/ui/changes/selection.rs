@@ -78,7 +78,7 @@ pub fn allowed_exact_lines(cx: &Context<'_>, selected: &[&ShownAlert]) -> Option
     add_lacking(cx, &mut lines, selected.first()?);
 
     let matchers = compiled(cx, lines.chosen());
-    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    let matches = |alert: &&ShownAlert| silence::mutes(&matchers, alert.labels());
     (cx.request.user.rights.allow(&matchers) && selected.iter().all(matches)).then_some(lines)
 }
 
@@ -117,7 +117,7 @@ pub fn limit_to_rights(cx: &Context<'_>, lines: &mut Lines) {
         return;
     }
 
-    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    let matches = |alert: &&ShownAlert| silence::mutes(&matchers, alert.labels());
     if let Some(alert) = cx.snapshot.alerts.iter().filter(matches).find(|alert| rights.cover(alert.labels())) {
         add_lacking(cx, lines, alert);
     }
@@ -231,7 +231,7 @@ fn mixes_values(selected: &[&ShownAlert]) -> bool {
 /// Returns the number of current alerts that match all the editor's matchers in `lines`.
 pub fn matched<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> usize {
     let matchers = compiled(cx, lines);
-    let matches = |alert: &&ShownAlert| matchers.iter().all(|matcher| silence::matches(matcher, alert.labels()));
+    let matches = |alert: &&ShownAlert| silence::mutes(&matchers, alert.labels());
     cx.snapshot.alerts.iter().filter(matches).count()
 }
 
