@@ -30,6 +30,7 @@ on_one_node_and_three!(
     a_further_alert_of_the_group_and_a_further_firing_are_reported,
     an_alarm_outlasts_a_failing_fallback_and_raises_no_other,
     a_silence_ends_the_alarm_of_an_alert_that_is_long_over,
+    a_negative_silence_of_other_alerts_does_not_mute_the_alarm,
     a_storm_costs_few_messages_and_hides_no_later_alert,
     a_new_firing_is_reported_after_its_resolution_has_failed,
     a_short_alert_after_a_short_storm_is_reported_through_a_restart,
@@ -126,6 +127,17 @@ fn an_alarm_outlasts_a_failing_fallback_and_raises_no_other(nodes: usize) {
     site.recover("sms");
     site.until(9 * MINUTE);
     site.assert_sent_to("sms", 30, &[(400, ALARM), (450, ALARM_ENDS)]);
+}
+
+fn a_negative_silence_of_other_alerts_does_not_mute_the_alarm(nodes: usize) {
+    let mut site = failing(nodes, CONFIG);
+    let mut silence = site.draft("all others", 20 * MINUTE);
+    silence["matchers"] = json!([{"name": "alertname", "value": "Disk", "isRegex": false, "isEqual": false}]);
+    site.post_silence(&silence);
+
+    site.fire("Disk/a");
+    site.until(3 * MINUTE);
+    site.assert_sent_to("sms", 30, &[(90, ALARM)]);
 }
 
 fn a_silence_ends_the_alarm_of_an_alert_that_is_long_over(nodes: usize) {
