@@ -127,14 +127,6 @@ impl Data {
         self.with_listed(self.ranked().take(count))
     }
 
-    /// Returns a copy with `alert` appended to the alerts. `is_known` says whether the previous notification listed it
-    /// as firing, and `now` decides whether it has resolved.
-    #[must_use]
-    pub fn with_added(&self, alert: &Alert, is_known: bool, now: Time) -> Self {
-        let added = Value::Alert(AlertData::new(alert, is_known, now).into());
-        self.with_listed(self.listed().iter().chain([&added]))
-    }
-
     /// Returns a copy with the alerts in the order of [`Rank`]: new, still firing, resolved.
     #[must_use]
     pub fn with_new_first(&self) -> Self {

@@ -100,6 +100,6 @@ async fn max_alerts_does_not_resolve_a_group_that_fires() {
         notifier.notify(&notification).await.unwrap();
         let body = vendor.last().json();
         assert_eq!(body["status"], status);
-        assert_eq!(body["alerts"][0]["status"], "resolved");
+        assert_eq!(body["alerts"][0]["status"], status);
     }
 }

@@ -110,6 +110,7 @@ struct IncidentIo {
 
 impl IncidentIo {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
+        let notification = &*message::ordered(notification, self.config.max_alerts);
         let truncated = message::truncated(notification, self.config.max_alerts);
         let mut render = self.sender.render(&truncated);
         render.add_secrets(self.token.clone());

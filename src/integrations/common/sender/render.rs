@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use super::{FIELD_BYTES_MAX, Render};
 use crate::{
-    alert::{Alert, Labels},
+    alert::Labels,
     go::yaml::{Payload, emit::Doc},
     integrations::{
         Degradation, Form, Notification, NotifyError,
@@ -186,13 +186,6 @@ impl Render<'_> {
     #[must_use]
     pub fn common_labels(&self) -> &Labels {
         &self.data().common_labels
-    }
-
-    /// Appends `alert` to the alerts that templates see, without recomputing the common labels and annotations.
-    /// `is_known` says whether the previous notification already listed the alert as firing.
-    pub fn add_alert(&mut self, alert: &Alert, is_known: bool) {
-        self.data = self.data().with_added(alert, is_known, self.notification.now).into();
-        self.escaped_data.take();
     }
 
     pub(super) fn data(&self) -> &Data {
