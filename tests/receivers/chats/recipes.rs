@@ -134,3 +134,23 @@ async fn long_labels_exceed_no_limit_and_push_out_no_summary() {
         assert!(body.len() <= bytes_max && body.contains("cart-0: Memory is short"), "{name}: {} bytes", body.len());
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_recipe_that_omits_alerts_gives_the_total() {
+    let alert = |number| Alert {
+        labels: Labels::from_pairs([("instance", &*format!("web-{number}"))]),
+        ..firing().alerts.remove(0)
+    };
+    let notification = Notification { alerts: (0..2000).map(alert).collect(), ..firing() };
+
+    for (name, listed) in
+        [("wecom-webhook", 10), ("dingtalk-webhook", 50), ("feishu-webhook", 50), ("googlechat-webhook", 50)]
+    {
+        let vendor = Vendor::start(|_| Answer::status(200)).await;
+        build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
+
+        let body = vendor.last().json().to_string();
+        assert!(body.contains(" 2000 firing, 0 resolved"), "{name}: {body}");
+        assert_eq!(body.matches("firing web-").count(), listed, "{name}: {body}");
+    }
+}
