@@ -5,8 +5,9 @@ use std::{io, path::PathBuf, sync::Arc};
 use super::Machine;
 use crate::{
     base::{files::read_config_text, storage::SmallFiles},
-    cluster::{ClusterConfig, ClusterTls, KeyError, MemberState, SecretKey, TlsFileError, View},
+    cluster::{ClusterConfig, ClusterTls, HasLogins, KeyError, MemberState, SecretKey, TlsFileError, View},
     config::server_flags::ClusterOptions,
+    net::web_file::WebFile,
     pipeline::coordination::{Coordinator, load_addresses},
     web::api::{
         ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus, ReachabilityReport, ReachabilitySource,
@@ -105,8 +106,10 @@ fn ulid(bits: u128) -> String {
 }
 
 /// Builds the cluster's configuration from the flags in `options`, and reads the key and TLS files that they name.
+/// `web_file` is the value of `--web.config.file`.
 pub(super) fn config(
     options: &ClusterOptions,
+    web_file: Option<PathBuf>,
     identity: &Identity,
     disk: Arc<dyn SmallFiles>,
 ) -> Result<ClusterConfig, SetupError> {
@@ -128,6 +131,7 @@ pub(super) fn config(
         label: options.label.clone(),
         keys,
         tls: options.tls_config.as_deref().map(ClusterTls::load).transpose()?,
+        has_logins: has_logins(web_file),
         generation: identity.generation,
         save_generation: Arc::new(move |generation| Identity { name: name.clone(), generation }.save(&*disk)),
         peers_resolve_timeout: options.peers_resolve_timeout,
@@ -141,6 +145,13 @@ pub(super) fn config(
         reconnect_timeout: options.reconnect_timeout,
         ..ClusterConfig::new(identity.name.clone(), options.listen_address.clone())
     })
+}
+
+/// Returns a callback that says whether the web configuration file at `path` asks for a login. An invalid file counts
+/// as asking for one, because the web port then refuses everybody.
+fn has_logins(path: Option<PathBuf>) -> HasLogins {
+    let Some(file) = path.map(WebFile::new) else { return Arc::new(|| false) };
+    Arc::new(move || file.current().ok().is_none_or(|settings| settings.asks_for_login()))
 }
 
 /// Returns a callback that builds the cluster's section of `/api/v2/status`.

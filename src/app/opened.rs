@@ -109,7 +109,8 @@ impl Opened {
     fn cluster_config(&self) -> Result<Option<ClusterConfig>, StartError> {
         let Some(member) = &self.member else { return Ok(None) };
         let Some(cluster) = &self.env.options.cluster else { return Ok(None) };
-        Ok(Some(cluster_setup::config(cluster, &member.identity, Arc::clone(&member.files))?))
+        let web_file = self.env.options.web.config_file.clone();
+        Ok(Some(cluster_setup::config(cluster, web_file, &member.identity, Arc::clone(&member.files))?))
     }
 
     /// Does a dry run of [`Opened::join_cluster`], without listening. Returns the address that the node would

@@ -87,14 +87,15 @@ impl Log {
     /// Returns how many of this node's changed records one peer has yet to acknowledge. `acked` holds that peer's
     /// acknowledgements.
     pub fn lag(&self, acked: &Acked) -> usize {
-        self.pending.keys().filter(|number| !acked.has(**number)).count()
+        self.pending.values().filter(|(delta, _)| acked.lacks(delta)).count()
     }
 
     /// Drops the changed records that every live peer has acknowledged. `members` yields each live peer's
     /// acknowledgements.
     pub fn prune<'a>(&mut self, members: impl Iterator<Item = &'a Acked> + Clone) {
+        let is_done = |delta: &Delta| !members.clone().any(|acked| acked.lacks(delta));
         let done: Vec<u64> =
-            self.pending.keys().copied().filter(|number| members.clone().all(|acked| acked.has(*number))).collect();
+            self.pending.iter().filter(|(_, (delta, _))| is_done(delta)).map(|(number, _)| *number).collect();
         for number in done {
             self.remove(number);
         }
@@ -112,7 +113,7 @@ impl Log {
 
         let sent = acked.sent_upto;
         let due = |at: Instant| all || now.saturating_duration_since(at) >= RESEND_AFTER;
-        let mut lacking = self.pending.iter().filter(|(number, _)| !acked.has(**number)).peekable();
+        let mut lacking = self.pending.iter().filter(|(_, (delta, _))| acked.lacks(delta)).peekable();
         let low = lacking.peek().map(|(number, _)| **number)?;
 
         let mut bytes = 0;
@@ -140,9 +141,15 @@ pub(super) struct Acked {
     /// resending.
     sent_upto: u64,
     sent_at: Option<Instant>,
+    /// The kinds of records that the peer must not get. They are not sent, and need no acknowledgement.
+    pub withheld: Vec<Kind>,
 }
 
 impl Acked {
+    fn lacks(&self, delta: &Delta) -> bool {
+        !self.has(delta.number) && !self.withheld.contains(&delta.kind)
+    }
+
     fn has(&self, number: u64) -> bool {
         number <= self.upto || self.beyond.contains(&number)
     }

@@ -1,6 +1,12 @@
 //! The data that all cluster tasks of a node share, and the events by which they report to the node's main task.
 
-use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use chrono::TimeDelta;
@@ -11,7 +17,8 @@ use tokio::{
 };
 
 use super::{
-    ClusterConfig, ClusterMetrics, ClusterParts, Handler, Network, State,
+    ClusterConfig, ClusterMetrics, ClusterParts, Handler, Kind, Network, Sharing, State,
+    guard::PortGuard,
     identity::Identity,
     memberlist::streams::StreamEvent,
     rejected_traffic::RejectedTrafficLog,
@@ -34,6 +41,7 @@ pub(super) struct Env {
     pub state: Arc<dyn State>,
     pub handler: Arc<dyn Handler>,
     pub keyring: Keyring,
+    pub guard: PortGuard,
     pub cluster: ClusterId,
     /// A random number that identifies this process. It changes with each start.
     pub instance: u64,
@@ -165,6 +173,7 @@ impl Env {
         };
         let env = Env {
             keyring: Keyring::new(config.keys.clone(), random.clone()),
+            guard: PortGuard::off(),
             cluster: cluster_id(&config.label),
             instance: random.next_u64(),
             started: clock.monotonic(),
@@ -181,11 +190,24 @@ impl Env {
             events,
         };
 
+        env.guard.set(env.needs_guard().then(BTreeSet::new));
         (Arc::new(env), receiver)
     }
 
     pub fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock()
+    }
+
+    /// Whether anybody can join over the cluster port, although the web port asks for a login.
+    pub fn needs_guard(&self) -> bool {
+        self.config.tls.is_none() && self.keyring.accepts(false) && (self.config.has_logins)()
+    }
+
+    /// Returns the kinds of records that are compared and exchanged with a peer that gets `sharing`.
+    pub fn shared_kinds(&self, sharing: Sharing) -> Vec<Kind> {
+        let mut kinds = self.state.kinds();
+        kinds.retain(|kind| sharing == Sharing::All || !self.state.is_private(*kind));
+        kinds
     }
 
     pub fn wall(&self) -> Wall {

@@ -13,7 +13,7 @@
 //! `delivery`, `calls`, `discovery` and `settle`. Each TCP stream runs in a task of its own: `handshake`, then `link`
 //! or `exchange`. The format is in `wire`, `codec`, `frames` and `keyring`. [`network`] abstracts the sockets, and
 //! [`sim`] simulates them. [`memberlist`] is Alertmanager's protocol, spoken on the same port while the cluster has
-//! Alertmanagers.
+//! Alertmanagers. `guard` decides which peers get private state.
 
 mod calls;
 mod clocks;
@@ -22,6 +22,7 @@ mod delivery;
 mod digest;
 mod discovery;
 mod env;
+mod guard;
 mod handle;
 mod identity;
 pub mod memberlist;
@@ -50,6 +51,7 @@ use tokio::time::Instant;
 
 pub use self::{
     digest::{Digest, Scope, Tally},
+    guard::{HasLogins, Sharing},
     handle::{Answers, Cluster},
     metrics::ClusterMetrics,
     network::{Datagrams, Network, Stream},
@@ -80,6 +82,10 @@ pub trait State: Send + Sync + 'static {
     fn kinds(&self) -> Vec<Kind>;
     /// Returns the name of `kind` in metrics. The kinds named `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
+    /// Whether records of `kind` are withheld from a peer that gets only [`Sharing::Public`].
+    fn is_private(&self, _kind: Kind) -> bool {
+        false
+    }
     /// Returns a digest (hash summary) of all records of `kind`, for comparison with a peer's. `scope` selects which
     /// data of each record is hashed.
     fn digest(&self, kind: Kind, scope: Scope) -> Digest;
@@ -105,8 +111,9 @@ pub enum Merge {
 
 /// Handles the requests (questions) and one-way messages (notices) that peers send.
 pub trait Handler: Send + Sync + 'static {
-    /// Answers a request from the peer `from`. Yields `None` if `payload` is not understood.
-    fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>>;
+    /// Answers a request from the peer `from`, with no more than `sharing` allows. Yields `None` if `payload` is not
+    /// understood, or must not be answered.
+    fn call(&self, from: String, sharing: Sharing, payload: Bytes) -> BoxFuture<'static, Option<Bytes>>;
     /// Handles a one-way message from the peer `from`. Each message is passed once, in any order. Must not block.
     fn notice(&self, from: &str, payload: Bytes);
 }
@@ -175,6 +182,8 @@ pub struct ClusterConfig {
     pub keys: Vec<SecretKey>,
     /// The TLS configuration. If it is set, all traffic goes over TLS and UDP is not used.
     pub tls: Option<ClusterTls>,
+    /// With logins, and without keys or TLS, only the peers that `peers` leads to get private state.
+    pub has_logins: HasLogins,
     /// The highest generation (version number of this node's identity) that an earlier run saved with
     /// `save_generation`, or 0 if none was saved.
     pub generation: u64,
@@ -207,6 +216,7 @@ impl ClusterConfig {
             label: String::new(),
             keys: Vec::new(),
             tls: None,
+            has_logins: Arc::new(|| false),
             generation: 0,
             save_generation: Arc::new(|_| {}),
             peers_resolve_timeout: Duration::from_secs(15),
@@ -348,6 +358,8 @@ pub struct View {
     pub expects_peers: bool,
     /// Whether this node accepts only traffic that is encrypted with `--cluster.secret-file`.
     pub is_sealed: bool,
+    /// The names of the peers that get only [`Sharing::Public`].
+    pub unlisted: Vec<String>,
     /// The offset that the previous snapshot of the cluster said to add to this node's wall clock.
     /// [`View::clock_correction`] may keep it while no majority agrees on the time.
     pub last_correction: TimeDelta,

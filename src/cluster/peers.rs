@@ -1,6 +1,11 @@
 //! The table of peers: what is known about each node that is or was a member, beyond what the SWIM library foca keeps.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 use tokio::time::Instant;
@@ -62,6 +67,9 @@ pub(super) struct Peer {
     clock_offset: Option<TimeDelta>,
     exchanged_at: Option<Instant>,
     needs_exchange: bool,
+    /// The addresses of `--cluster.peer` at which the peer's current process has answered.
+    listed_at: BTreeSet<SocketAddr>,
+    has_warned_of_guard: bool,
     path: Path,
 }
 
@@ -102,6 +110,8 @@ impl Peer {
             clock_offset: None,
             exchanged_at: None,
             needs_exchange: true,
+            listed_at: BTreeSet::new(),
+            has_warned_of_guard: false,
             path: Path::default(),
         }
     }
@@ -116,6 +126,43 @@ impl Peer {
 
     pub fn needs_exchange(&self) -> bool {
         self.needs_exchange
+    }
+
+    /// Returns the random id of the peer's process, or `None` before the first handshake.
+    pub fn instance(&self) -> Option<u64> {
+        self.instance
+    }
+
+    /// Whether the peer's process has answered at an address of `--cluster.peer`. It stays listed when DNS drops that
+    /// address, as for a pod that is shutting down.
+    pub fn is_listed(&self) -> bool {
+        !self.listed_at.is_empty()
+    }
+
+    pub fn is_listed_at(&self, address: SocketAddr) -> bool {
+        self.listed_at.contains(&address)
+    }
+
+    /// Records that the peer has answered at `address`, to which `--cluster.peer` leads.
+    pub fn on_listed_at(&mut self, address: SocketAddr) {
+        self.listed_at.insert(address);
+    }
+
+    pub fn has_joined_within(&self, span: Duration, now: Instant) -> bool {
+        self.live_since.is_some_and(|since| now < since + span)
+    }
+
+    /// Logs, once for each peer, that it gets no alerts.
+    pub fn warn_of_guard(&mut self) {
+        if !std::mem::replace(&mut self.has_warned_of_guard, true) {
+            tracing::warn!(
+                peer = &*self.identity.name,
+                address = %self.identity.address,
+                "a peer gets no alerts or history while --cluster.peer does not lead to it, because this node has \
+                 logins and anybody can join its cluster; seal the cluster port with --cluster.secret-file or \
+                 --cluster.tls-config, or name each peer"
+            );
+        }
     }
 
     pub fn needs_tcp_fallback(&self, now: Instant) -> bool {
@@ -359,6 +406,7 @@ impl Peers {
         if identity.generation > peer.identity.generation {
             if identity.address != peer.identity.address {
                 peer.route = Route::new(identity.address, identity.address == self.own_address);
+                peer.listed_at.clear();
             }
             peer.identity = identity.clone();
         }
@@ -465,6 +513,7 @@ impl Peers {
 
         if peer.instance.replace(hello.instance) != Some(hello.instance) {
             peer.acked = Acked::default();
+            peer.listed_at.clear();
             peer.needs_exchange = true;
             peer.phase = None;
         }

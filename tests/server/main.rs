@@ -31,6 +31,7 @@ mod prometheus;
 mod refusals;
 mod responsive;
 mod secret_files;
+mod sharing;
 mod soak;
 mod spread;
 mod stored;

@@ -35,7 +35,7 @@ pub(super) struct AddressBook {
     resolving: BTreeSet<usize>,
     refreshed_at: Option<Instant>,
     /// Whether the peers' host names are looked up every `REFRESH_FAST` and not every `REFRESH`. That is done while a
-    /// peer is missing, because its DNS record may be about to change.
+    /// peer is missing or gets no alerts, because its DNS record may be about to change.
     refreshes_fast: bool,
     advertised: SocketAddr,
     /// The addresses other than the advertised one that turned out to lead to this node.
@@ -168,7 +168,9 @@ impl AddressBook {
 
         let is_recent = |at: Instant| now < at + STALE_CACHED;
         let has_lost_a_peer = self.occupants.values().filter_map(|occupant| occupant.gone_at).any(is_recent);
-        self.refreshes_fast = has_lost_a_peer || (is_alone && is_recent(self.env.started));
+        let is_new_and_unlisted = |peer: &Peer| !peer.is_listed() && peer.has_joined_within(STALE_CACHED, now);
+        let awaits_record = self.env.guard.is_on() && peers.live().any(is_new_and_unlisted);
+        self.refreshes_fast = has_lost_a_peer || awaits_record || (is_alone && is_recent(self.env.started));
 
         self.env.shared().is_seed = self.discovery.is_answered() && self.configured().is_empty();
         self.follow_former(peers);

@@ -97,10 +97,10 @@ impl Comparisons {
         self.pending.insert(nonce, pending);
 
         let scope = Scope::Core.with_peer(peer.features);
+        let kinds = env.shared_kinds(env.guard.sharing(peer.instance()));
         // Computing the digest of a large state must not block the node's task.
         tokio::spawn(async move {
-            let roots =
-                env.state.kinds().into_iter().map(|kind| (kind, env.state.digest(kind, scope).root())).collect();
+            let roots = kinds.into_iter().map(|kind| (kind, env.state.digest(kind, scope).root())).collect();
             let compare = Compare { from: env.config.name.clone(), nonce, roots, phase };
             // If the queue is full, the next comparison is soon enough.
             let _ = link.try_send(Message::Compare(compare).encode().into());
@@ -111,12 +111,13 @@ impl Comparisons {
         let ReplyTo::Stream(stream) = reply_to else { return };
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else { return };
 
-        let scope = Scope::Core.with_peer(peers.get(&compare.from).map_or(0, |peer| peer.features));
+        let peer = peers.get(&compare.from);
+        let scope = Scope::Core.with_peer(peer.map_or(0, |peer| peer.features));
+        let kinds = self.env.shared_kinds(self.env.guard.sharing(peer.and_then(Peer::instance)));
         let env = Arc::clone(&self.env);
         tokio::spawn(async move {
             let _permit = permit;
-            let kinds = env.state.kinds();
-            // Kinds that only one side knows are not compared.
+            // Kinds that only one side knows or shares are not compared.
             let agrees =
                 |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind, scope).root() == *root;
             let same = compare.roots.iter().all(agrees);

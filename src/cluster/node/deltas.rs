@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::transport::{Traffic, Transport};
 use crate::cluster::{
-    Kind, Merge, Urgency,
+    Kind, Merge, Sharing, Urgency,
     codec::Blob,
     delivery::Log,
     env::{Env, Process},
@@ -64,7 +64,7 @@ impl DeltaSender {
     }
 
     /// Numbers `changes` and sends them to the peers. A few small changes are gossiped immediately. For bursts, large
-    /// records and urgent changes, a TCP batch is scheduled.
+    /// records, urgent changes and records that not every member may get, a TCP batch is scheduled.
     pub fn send(&mut self, changes: Vec<Change>, peers: &mut Peers, swim: &mut Swim, now: Instant) {
         let is_burst = changes.len() > GOSSIPED_AT_ONCE || swim.gossip_backlog() > GOSSIP_BACKLOG_MAX;
         let is_alone = peers.live().next().is_none();
@@ -80,7 +80,8 @@ impl DeltaSender {
                 continue;
             }
 
-            if is_burst || !swim.broadcast(&delta) {
+            let is_guarded = self.env.guard.is_on() && self.env.state.is_private(kind);
+            if is_burst || is_guarded || !swim.broadcast(&delta) {
                 self.batch_at.get_or_insert(now + BATCH_WAIT);
             }
             if urgency == Urgency::AtOnce {
@@ -116,6 +117,8 @@ impl DeltaSender {
         }
         self.resend_at = now + RESEND_CHECK;
 
+        self.withhold(peers);
+
         // Most peers lack the same deltas, so the last encoding is reused.
         let mut last: Option<(Vec<Delta>, u64, Bytes)> = None;
         for peer in peers.live_mut() {
@@ -135,6 +138,22 @@ impl DeltaSender {
                 }
                 last = Some((deltas, low, message));
             }
+        }
+    }
+
+    /// Notes for each live peer which kinds of records it must not get.
+    fn withhold(&mut self, peers: &mut Peers) {
+        for peer in peers.live_mut() {
+            peer.acked.withheld = match self.env.guard.sharing(peer.instance()) {
+                Sharing::All => Vec::new(),
+                Sharing::Public => self.env.state.kinds(),
+            };
+            peer.acked.withheld.retain(|kind| self.env.state.is_private(*kind));
+        }
+
+        // No acknowledgement comes for a record that no peer gets.
+        if self.env.guard.is_on() {
+            self.prune(peers);
         }
     }
 

@@ -62,7 +62,8 @@ struct Target {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reason {
-    /// The address comes from `--cluster.peer`, and no live member is there.
+    /// The address comes from `--cluster.peer`, and no live member is there. While the guard is on, a member counts
+    /// only once it has answered there.
     Configured,
     /// The address belongs to a Carillon node that this node knows only from an Alertmanager's member list.
     Announced,
@@ -216,8 +217,12 @@ impl Dialer {
     fn wanted(&self, addresses: &AddressBook, peers: &Peers) -> Vec<(SocketAddr, Reason)> {
         let mut wanted = Vec::new();
         for address in addresses.configured() {
-            let peer = addresses.peer_at(address, peers);
-            if !peer.is_some_and(Peer::is_live) {
+            let is_reached = if self.env.guard.is_on() {
+                peers.live().any(|peer| peer.is_listed_at(address))
+            } else {
+                addresses.peer_at(address, peers).is_some_and(Peer::is_live)
+            };
+            if !is_reached {
                 wanted.push((address, Reason::Configured));
             }
         }
@@ -297,6 +302,14 @@ impl Dialer {
     pub fn repeat(&mut self, to: SocketAddr, now: Instant) {
         if let Some(target) = self.targets.get_mut(&to) {
             target.running = None;
+            target.next_at = now;
+        }
+    }
+
+    /// Dials the addresses of `--cluster.peer` that are not reached without further delay.
+    pub fn retry_configured(&mut self, now: Instant) {
+        for target in self.targets.values_mut().filter(|target| target.reason == Reason::Configured) {
+            target.on_reconnect(now);
             target.next_at = now;
         }
     }

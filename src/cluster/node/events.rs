@@ -101,14 +101,34 @@ impl Node {
             Some(foca::State::Alive | foca::State::Suspect) => Status::Live,
             _ => Status::Down(now),
         };
+        let from = Process::of(&handshake.hello);
+        let (dialed, purpose) = (handshake.dialed, handshake.hello.purpose);
         self.peers.on_handshake(handshake, status, now);
+        self.follow_listing(&from, dialed, purpose, now);
         self.dirty = true;
+    }
+
+    /// Notes that the process `from` is listed, if this node has `dialed` it at an address of `--cluster.peer`. If an
+    /// unlisted one asks for the state, it may have just started at such an address, so those are dialed again at once.
+    fn follow_listing(&mut self, from: &Process, dialed: Option<SocketAddr>, purpose: Purpose, now: Instant) {
+        let Some(peer) = self.peers.process_mut(from) else { return };
+
+        match dialed {
+            Some(address) if self.addresses.discovery().addresses().contains(&address) => peer.on_listed_at(address),
+            None if purpose == Purpose::Exchange && self.env.guard.is_on() && !peer.is_listed() => {
+                self.dialer.retry_configured(now);
+            }
+            _ => {}
+        }
     }
 
     fn on_exchanged(&mut self, dialed: Option<SocketAddr>, hello: &Hello, newest: u64, now: Instant) {
         self.swim.received(|received| received.raise(hello.instance, hello.newest));
         if let Some(peer) = self.peers.process_mut(&Process::of(hello)) {
             peer.on_exchanged(newest, now);
+            if self.env.guard.is_on() && !peer.is_listed() {
+                peer.warn_of_guard();
+            }
         }
         if let Some(dialed) = dialed {
             self.dialer.on_exchanged(dialed);

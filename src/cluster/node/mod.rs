@@ -38,12 +38,12 @@ use self::{
     view::ViewPublisher,
 };
 use super::{
-    ClusterError, Notice, ReadReason, View,
+    ClusterError, Notice, ReadReason, Sharing, View,
     discovery::Discovery,
     env::{Env, Event, Process, ReplyTo},
     memberlist,
     network::Datagrams,
-    peers::Peers,
+    peers::{Peer, Peers},
     swim::{Output, Swim, SwimConfig},
     wire::{Leaving, Message, Phase, Reconnect},
 };
@@ -298,6 +298,9 @@ impl Node {
         }
         self.drain_swim(now);
 
+        if housekeeping || self.dirty {
+            self.update_guard();
+        }
         if housekeeping || self.dirty || !self.readiness.is_settled() {
             let is_alone = self.peers.live().next().is_none() && self.alertmanagers.live_addresses().next().is_none();
             self.addresses.follow(&self.peers, is_alone, now);
@@ -316,6 +319,11 @@ impl Node {
             self.publish(now);
         }
         self.readiness.check_started(&self.addresses, now);
+    }
+
+    fn update_guard(&self) {
+        let listed = self.peers.iter().filter(|peer| peer.is_listed()).filter_map(Peer::instance);
+        self.env.guard.set(self.env.needs_guard().then(|| listed.collect()));
     }
 
     fn housekeeping(&mut self, now: Instant) {
@@ -341,6 +349,7 @@ impl Node {
         let never_reached = self.dialer.never_reached(&self.addresses, &self.peers, &alertmanagers);
         let may_be_peer = |address| self.addresses.has_own_family(address) && !self.alertmanagers.is_at(address);
         let configured = self.addresses.configured();
+        let unlisted = self.peers.iter().filter(|peer| self.env.guard.sharing(peer.instance()) == Sharing::Public);
 
         let view = View {
             members: self.view.members(&self.peers, &self.swim, &self.deltas_out, settled, now),
@@ -357,6 +366,7 @@ impl Node {
             expects_peers: !self.addresses.discovery().is_answered() || configured.iter().copied().any(may_be_peer),
             configured,
             is_sealed: !self.env.keyring.accepts(false),
+            unlisted: unlisted.map(|peer| peer.identity.name.to_string()).collect(),
             last_correction: self.view.clock_correction(),
         };
 

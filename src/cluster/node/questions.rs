@@ -12,7 +12,7 @@ use crate::cluster::{
     calls::{Incoming, Outgoing, Seen, TCP_AFTER},
     codec::Blob,
     env::{Env, Event, Handled, ReplyTo},
-    peers::Peers,
+    peers::{Peer, Peers},
     wire::{self, Answer, Call, Message},
 };
 
@@ -114,9 +114,10 @@ impl Questions {
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else {
             return self.env.limit_reached("calls");
         };
+        let sharing = self.env.guard.sharing(peers.get(&from).and_then(Peer::instance));
         let env = Arc::clone(&self.env);
         tokio::spawn(async move {
-            let answer = env.handler.call(from.clone(), payload).await;
+            let answer = env.handler.call(from.clone(), sharing, payload).await;
             drop(permit);
             env.report(Event::Handled(Handled { from, nonce, answer, reply_to })).await;
         });

@@ -102,14 +102,15 @@ async fn exchange_with_carillon(
 ) -> Result<Answered, StreamError> {
     let (mut frames, peer) = handshake::dial(env, to, addressee, Purpose::Exchange, expect).await?;
 
+    let kinds = kinds_for(env, &peer).await;
     // This number is read before the digests are computed, so that they cover every delta up to it.
     let newest = env.shared().newest;
-    let digests = own_digests(env, &peer);
+    let digests = own_digests(env, &peer, &kinds);
     frames.writer.write(&Message::Digests(Digests { digests })).await?;
     let theirs = read_digests(&mut frames).await?;
 
     let changed = receive(env, &mut frames, &peer).await?;
-    send(env, &mut frames, &peer, &theirs).await?;
+    send(env, &mut frames, &peer, &kinds, &theirs).await?;
 
     match frames.reader.read().await? {
         Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
@@ -121,12 +122,13 @@ async fn exchange_with_carillon(
 pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     let started = env.clock.monotonic();
     let exchange = async {
+        let kinds = kinds_for(env, &peer).await;
         let newest = env.shared().newest;
         let theirs = read_digests(&mut frames).await?;
-        let digests = own_digests(env, &peer);
+        let digests = own_digests(env, &peer, &kinds);
         frames.writer.write(&Message::Digests(Digests { digests })).await?;
 
-        send(env, &mut frames, &peer, &theirs).await?;
+        send(env, &mut frames, &peer, &kinds, &theirs).await?;
         let changed = receive(env, &mut frames, &peer).await?;
         frames.writer.write(&Message::Done).await?;
         Ok::<_, StreamError>((newest, changed))
@@ -138,9 +140,17 @@ pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
     }
 }
 
-fn own_digests(env: &Env, peer: &Hello) -> Vec<(Kind, Digest)> {
+/// Returns the kinds of records that `peer` may get. Without any `--cluster.peer`, it cannot become listed.
+async fn kinds_for(env: &Env, peer: &Hello) -> Vec<Kind> {
+    if !env.config.peers.is_empty() {
+        env.guard.await_listing(peer.instance).await;
+    }
+    env.shared_kinds(env.guard.sharing(Some(peer.instance)))
+}
+
+fn own_digests(env: &Env, peer: &Hello, kinds: &[Kind]) -> Vec<(Kind, Digest)> {
     let scope = Scope::Kept.with_peer(peer.features);
-    let common = env.state.kinds().into_iter().filter(|kind| peer.kinds.contains(kind));
+    let common = kinds.iter().copied().filter(|kind| peer.kinds.contains(kind));
     common.map(|kind| (kind, env.state.digest(kind, scope))).collect()
 }
 
@@ -151,10 +161,15 @@ async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, Stream
     }
 }
 
-/// Sends the records that the peer lacks according to its digests `theirs`, followed by `Done`.
-async fn send(env: &Env, frames: &mut Frames, peer: &Hello, theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
+/// Sends the records of `kinds` that the peer lacks according to its digests `theirs`, followed by `Done`.
+async fn send(
+    env: &Env,
+    frames: &mut Frames,
+    peer: &Hello,
+    kinds: &[Kind],
+    theirs: &[(Kind, Digest)],
+) -> Result<(), StreamError> {
     let scope = Scope::Kept.with_peer(peer.features);
-    let kinds = env.state.kinds();
     for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
         let mut records = Vec::new();
         let mut bytes = 0;

@@ -15,12 +15,13 @@ use tokio::time::{Instant, sleep};
 
 use super::super::{
     Cluster, ClusterConfig, ClusterError, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Member, MemberState,
-    Merge, Network, Scope, State, Urgency, sim::SimNet,
+    Merge, Network, Scope, Sharing, State, Urgency, sim::SimNet,
 };
 use crate::base::{clock::Clock, random::Random};
 
 pub const PORT: u16 = 9094;
 pub const KIND: Kind = 1;
+pub const PRIVATE: Kind = 77;
 
 /// A replicated state of keys with versions. When two records are merged, the higher version wins.
 pub struct Records {
@@ -76,6 +77,10 @@ impl State for Records {
         if kind == KIND { "sil" } else { "test" }
     }
 
+    fn is_private(&self, kind: Kind) -> bool {
+        kind == PRIVATE
+    }
+
     fn digest(&self, kind: Kind, _: Scope) -> Digest {
         let held = self.held();
         let records = held.iter().filter(|((of, _), _)| *of == kind);
@@ -116,11 +121,14 @@ impl State for Records {
 pub struct Echo {
     pub name: String,
     pub asked: Mutex<u64>,
+    /// What each peer was allowed to get at its last question.
+    pub sharing: Mutex<BTreeMap<String, Sharing>>,
     pub notices: Mutex<Vec<(String, Bytes, Instant)>>,
 }
 
 impl Handler for Echo {
-    fn call(&self, _: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    fn call(&self, from: String, sharing: Sharing, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        self.sharing.lock().unwrap().insert(from, sharing);
         *self.asked.lock().unwrap() += 1;
         let answer = [self.name.as_bytes(), b": ", &payload].concat();
         Box::pin(async move { Some(answer.into()) })

@@ -6,6 +6,7 @@ mod delivery;
 mod departures;
 mod discovery;
 mod figures;
+mod guard;
 mod heal;
 mod hostile;
 mod identity;

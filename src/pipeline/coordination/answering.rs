@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     base::{clock::Clock, durations::FORWARD_LIMIT},
-    cluster::{Handler, ReadReason, codec::Blob},
+    cluster::{Handler, ReadReason, Sharing, codec::Blob},
     history::decision_log::{Reader, Subject},
     pipeline::notify::peer::claims::{KeyId, Name, Roster},
     state::nflog::LogKey,
@@ -36,7 +36,8 @@ pub(super) struct Answerer {
 /// separately, so that alerts cannot crowd out a log entry.
 struct ByteBudgets {
     log: ByteBudget,
-    alerts: ByteBudget,
+    /// `None` if the peer must get no alerts.
+    alerts: Option<ByteBudget>,
 }
 
 fn key_of(ask: &Ask) -> LogKey {
@@ -49,18 +50,19 @@ fn key_of(ask: &Ask) -> LogKey {
 }
 
 impl Handler for Answerer {
-    fn call(&self, from: String, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    fn call(&self, from: String, sharing: Sharing, payload: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let response = match message::decode::<PeerRequest>(&payload) {
+            Some(request) if request.is_private() && sharing == Sharing::Public => None,
             Some(PeerRequest::Asks(asks)) => {
                 let from = from.into();
                 let rivals = self.rivals(&from, &asks);
                 if !rivals.is_empty() {
-                    return Box::pin(self.clone().answer_after(rivals, from, asks));
+                    return Box::pin(self.clone().answer_after(rivals, from, sharing, asks));
                 }
-                Some(PeerResponse::Answers(self.answer_all(&from, &asks)))
+                Some(PeerResponse::Answers(self.answer_all(&from, sharing, &asks)))
             }
             Some(PeerRequest::Forwarded(asker, asks)) => {
-                Some(PeerResponse::Answers(self.answer_all(&asker.into(), &asks)))
+                Some(PeerResponse::Answers(self.answer_all(&asker.into(), sharing, &asks)))
             }
             Some(PeerRequest::Decisions(Blob(question))) => {
                 return decision_queries::answer(self.decisions.clone(), Subject::Decisions, question);
@@ -114,10 +116,16 @@ impl Answerer {
     /// Answers the peer `from`, which asks for permission to notify. `rivals` are nodes that come after `from` in the
     /// order of sending, but already have this node's permission for the same notifications. The requests are first
     /// forwarded to them, because `from` may be unable to reach them.
-    async fn answer_after(self, rivals: BTreeMap<Name, Vec<usize>>, from: Name, asks: Asks) -> Option<Bytes> {
+    async fn answer_after(
+        self,
+        rivals: BTreeMap<Name, Vec<usize>>,
+        from: Name,
+        sharing: Sharing,
+        asks: Asks,
+    ) -> Option<Bytes> {
         let forward = rivals.into_iter().map(|(rival, indexes)| self.forward(rival, indexes, &from, &asks));
         futures_util::future::join_all(forward).await;
-        Some(message::encode(&PeerResponse::Answers(self.answer_all(&from, &asks))))
+        Some(message::encode(&PeerResponse::Answers(self.answer_all(&from, sharing, &asks))))
     }
 
     async fn forward(&self, rival: Name, indexes: Vec<usize>, from: &Name, asks: &Asks) {
@@ -162,9 +170,10 @@ impl Answerer {
         self.records.recent_silences().into_iter().filter_map(|silence| budget.fit(Blob(silence))).collect()
     }
 
-    fn answer_all(&self, from: &Name, asks: &Asks) -> Answers {
+    fn answer_all(&self, from: &Name, sharing: Sharing, asks: &Asks) -> Answers {
         let roster = self.membership.roster();
-        let mut budgets = ByteBudgets { log: ByteBudget::new(), alerts: ByteBudget::new() };
+        let mut budgets =
+            ByteBudgets { log: ByteBudget::new(), alerts: (sharing == Sharing::All).then(ByteBudget::new) };
         Answers {
             silences: self.silences_for(asks),
             answers: asks.asks.iter().map(|ask| self.answer(from, ask, &roster, &mut budgets)).collect(),
@@ -183,7 +192,7 @@ impl Answerer {
             own: reply.own,
             others: reply.others,
             log: entry.and_then(|entry| Records::share_entry(&key, &entry, &mut budgets.log)),
-            alerts: self.records.alerts_for(ask, &key, &mut budgets.alerts),
+            alerts: budgets.alerts.as_mut().map_or_else(Vec::new, |budget| self.records.alerts_for(ask, &key, budget)),
         }
     }
 }

@@ -193,7 +193,13 @@ impl Membership {
         join_all(asked).await
     }
 
+    /// Sends `request` to `peer`, unless it is private and the peer must not see it. A query of the history can name an
+    /// alert's labels.
     pub async fn ask(&self, peer: &str, request: &PeerRequest, limit: Duration) -> Option<PeerResponse> {
+        if request.is_private() && self.view()?.unlisted.iter().any(|name| name == peer) {
+            return None;
+        }
+
         let mut answers = self.cluster()?.call([peer.to_owned()], message::encode(request), limit);
         let (_, bytes) = answers.next().await?;
         message::decode(&bytes)

@@ -45,6 +45,17 @@ pub(super) enum PeerRequest {
     Groups(u64),
 }
 
+impl PeerRequest {
+    /// Whether the request or its answer is about alerts or history, which not every peer may see. The other requests
+    /// reveal no more than the notification log does, apart from [`Answer::alerts`].
+    pub fn is_private(&self) -> bool {
+        match self {
+            Self::Expiring(_) | Self::Decisions(_) | Self::SilenceActivity(_) | Self::Groups(_) => true,
+            Self::Asks(_) | Self::Forwarded(..) | Self::Reachability | Self::ReadAlertmanagers(..) => false,
+        }
+    }
+}
+
 /// A batch of requests to a peer for permission to notify. They also ask for any silences, log entries and alerts that
 /// the asking node lacks.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -77,6 +77,10 @@ impl cluster::State for Records {
         }
     }
 
+    fn is_private(&self, number: cluster::Kind) -> bool {
+        kind(number) == Some(Kind::Alert)
+    }
+
     fn digest(&self, number: cluster::Kind, scope: Scope) -> Digest {
         kind(number).map_or_else(Digest::default, |kind| self.digest_of(kind, scope))
     }

@@ -14,7 +14,7 @@ use carillon::{
     base::{clock::Clock, random::Random},
     cluster::{
         Cluster, ClusterConfig, ClusterMetrics, ClusterParts, Digest, Handler, Kind, Merge, Network, Scope, SecretKey,
-        State, Urgency,
+        Sharing, State, Urgency,
         network::{Datagrams, Listener, Stream},
         sim::SimNet,
     },
@@ -89,7 +89,7 @@ impl State for Records {
 struct Echo;
 
 impl Handler for Echo {
-    fn call(&self, _: String, payload: bytes::Bytes) -> BoxFuture<'static, Option<bytes::Bytes>> {
+    fn call(&self, _: String, _: Sharing, payload: bytes::Bytes) -> BoxFuture<'static, Option<bytes::Bytes>> {
         Box::pin(async move { Some(payload) })
     }
 
