@@ -30,12 +30,16 @@ use crate::{
         settings::SecretSource,
     },
     pipeline::{
+        Router,
         dispatch::{Dispatcher, Plan},
         inhibit::Inhibitor,
         notify::Integration,
         on_call::{RouteFault, WatchFault},
     },
-    state::{alert_store::Alerts, replication::ConfigHashes},
+    state::{
+        alert_store::Alerts,
+        replication::{ConfigHashes, DestinationHash},
+    },
     template::{TemplateError, Templates},
 };
 
@@ -295,7 +299,7 @@ pub(super) struct Reloader {
 
 impl Reloader {
     pub fn new(planner: Planner, loaded: Loaded, state: &State, dispatcher: &Dispatcher) -> Self {
-        state.config_hash.set(loaded.hash, loaded.content_hash);
+        set_hashes(&state.config_hash, &loaded);
         Reloader {
             planner,
             current: Arc::new(ArcSwap::from_pointee(loaded)),
@@ -354,11 +358,27 @@ impl Reloader {
         let loaded = self.planner.load()?;
         let plan = self.planner.plan(&loaded)?;
 
-        self.config_hash.set(loaded.hash, loaded.content_hash);
+        set_hashes(&self.config_hash, &loaded);
         self.current.store(Arc::new(loaded));
         self.dispatcher.reload(&plan, &|| self.alerts.snapshot());
         Ok(())
     }
+}
+
+/// Sets the `hashes` by which peers tell whether they would notify the same people as this node.
+fn set_hashes(hashes: &ConfigHashes, loaded: &Loaded) {
+    hashes.set(loaded.hash, loaded.content_hash);
+    hashes.set_destinations(destination_hash(loaded));
+}
+
+fn destination_hash(loaded: &Loaded) -> Option<DestinationHash> {
+    let files = Arc::clone(&loaded.secret_files);
+    if !files.has_destinations() {
+        return None;
+    }
+
+    let router = Router::new(&loaded.config.route);
+    Some(Box::new(move |labels| files.destination_hash(router.routes_of(labels).map(|route| &*route.receiver))))
 }
 
 #[cfg(test)]

@@ -81,3 +81,45 @@ receivers: [{{name: r, webhook_configs: [{{url: '{}'}}]}}]",
     }
     assert!(guarded.log().contains("seal the cluster port with --cluster.secret-file"), "{}", guarded.log());
 }
+
+#[test]
+#[ignore = "long tier"]
+fn nodes_take_over_no_alert_whose_destination_file_differs_until_it_is_the_same() {
+    let config = "
+route:
+  receiver: common
+  group_wait: 1h
+  routes: [{matchers: [alertname=Site], receiver: site}, {matchers: [alertname=Absent], receiver: absent}]
+receivers:
+- {name: common, webhook_configs: [{url_file: '$(DIR)/common'}]}
+- {name: site, webhook_configs: [{url_file: '$(DIR)/site'}]}
+- {name: absent, webhook_configs: [{url_file: '$(DIR)/absent'}]}";
+    let dirs = [(); 2].map(|()| dir_with(config));
+    let ports = free_ports(2);
+
+    let write = |node: usize, name: &str, path: &str| {
+        fs::write(dirs[node].path().join(name), format!("http://127.0.0.1:1/{path}")).unwrap();
+    };
+    for (node, name, path) in
+        [(0, "common", "c"), (1, "common", "c"), (0, "site", "a"), (1, "site", "b"), (0, "absent", "x")]
+    {
+        write(node, name, path);
+    }
+
+    let [first, second] = [0, 1].map(|node| {
+        let cluster = [listen_flag(ports[node]), peer_flag(ports[1 - node])];
+        let flags = [&*cluster[0], &*cluster[1], "--config.expand-env"];
+        Server::try_start_with_env(dirs[node].path(), &flags, &[("DIR", dirs[node].path().to_str().unwrap())]).unwrap()
+    });
+    wait_until_ready(&second);
+
+    for name in ["Site", "Common", "Absent"] {
+        first.post_alerts(&json!([{"labels": {"alertname": name}}]));
+    }
+    wait_for("two alerts are shared", LIMIT, || (alert_names(&second).len() >= 2).then_some(()));
+    wait_for("one is ignored", LIMIT, || second.log().contains("another URL or key").then_some(()));
+    assert!(!alert_names(&second).contains(&"Site".to_owned()));
+
+    write(1, "site", "a");
+    wait_for("all are shared", LIMIT, || (alert_names(&second).len() == 3).then_some(()));
+}

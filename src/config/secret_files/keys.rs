@@ -115,6 +115,9 @@ impl<'e> Finder<'e> {
                     let mut found = self.file(format!("{path}.{key}"), file, owner);
                     found.target.content = content_of(key);
                     found.is_used &= block.reads(key);
+                    if is_destination(key) {
+                        found.destination_of = owner.receiver.map(str::to_owned);
+                    }
                     found.may_be_empty = block.may_be_empty(key);
                     found.is_read_at_load = block.reads_at_load(key);
                     self.found.push(found);
@@ -152,12 +155,20 @@ impl<'e> Finder<'e> {
             shown_path,
             receiver: owner.receiver.map(|name| quote(&self.expansion.hide(name))),
             target: Target { path: path.into(), content: Content::Text },
+            destination_of: None,
             is_used: owner.is_used,
             may_be_empty: false,
             is_read_at_load: false,
             was_loaded_empty: false,
         }
     }
+}
+
+/// Whether the file that `key` names says who is notified. Passwords, tokens and certificates do not, and each node may
+/// have its own.
+fn is_destination(key: &str) -> bool {
+    key.ends_with("url_file")
+        || matches!(key, "routing_key_file" | "service_key_file" | "api_key_file" | "user_key_file" | "chat_id_file")
 }
 
 fn content_of(key: &str) -> Content {

@@ -1,7 +1,8 @@
 //! Checks that the secret and certificate files which a configuration names can be used. They are read for each
 //! notification, so without this check a lost notification would be the first sign of a problem.
 //!
-//! `keys` finds the files in the configuration, and `probe` tries to read them. None of their content leaves `probe`.
+//! `keys` finds the files in the configuration, and `probe` tries to read them. Of their content, only hashes leave
+//! `probe`.
 
 mod keys;
 mod probe;
@@ -16,10 +17,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use xxhash_rust::xxh64::xxh64;
 
 pub(super) use self::keys::Finder;
 pub use self::probe::is_hanging;
-use self::probe::{Fault, Target};
+use self::probe::{ContentHashes, Fault, Target};
 
 /// The maximum number of unusable secret files that the log and the command-line tools list one by one. The rest are
 /// only counted.
@@ -37,6 +39,8 @@ pub struct SecretFile {
     pub shown_path: String,
     receiver: Option<String>,
     target: Target,
+    /// The receiver's name, if the file says who is notified, as a URL or a pager's key does.
+    destination_of: Option<String>,
     /// Whether the secret file is ever read through this key. It is `false` for a key in `global`, for a receiver that
     /// no route uses, and where another key takes precedence.
     is_used: bool,
@@ -61,7 +65,11 @@ pub struct Unusable<'f> {
 pub struct SecretFiles {
     files: Vec<SecretFile>,
     unusable: Mutex<Arc<[String]>>,
+    destinations: Mutex<ReceiverHashes>,
 }
+
+/// For each receiver that has destination files, a hash of their content, or `None` if one of them cannot be read.
+type ReceiverHashes = HashMap<String, Option<u64>>;
 
 impl SecretFiles {
     /// Returns a message for each file in use that the last check found unusable. Does not access any file.
@@ -73,14 +81,29 @@ impl SecretFiles {
     /// Checks again whether the secret and certificate files in use can be read, and stores the result. It blocks, but
     /// gives up on a file that hangs after a short timeout.
     pub fn check(&self) {
-        let lines = lines(&self.unusable_in_use());
-        *self.unusable.lock() = lines;
+        let (found, destinations) = self.read_those_in_use();
+        *self.unusable.lock() = lines(&found);
+        *self.destinations.lock() = destinations;
+    }
+
+    /// Whether any file in use says who is notified.
+    #[must_use]
+    pub fn has_destinations(&self) -> bool {
+        !self.destinations.lock().is_empty()
+    }
+
+    /// Returns a hash of what the destination files of `receivers` held at the last check. Returns `None` if they have
+    /// no such file, or if one could not be read.
+    #[must_use]
+    pub fn destination_hash<'r>(&self, receivers: impl Iterator<Item = &'r str>) -> Option<u64> {
+        let destinations = self.destinations.lock();
+        receivers.filter_map(|receiver| destinations.get(receiver).copied()).reduce(combined)?
     }
 
     /// Checks the secret and certificate files while the configuration is loaded, and returns a copy of `self` with the
     /// result. The copy also remembers which files were empty, because some integrations read theirs only at load time.
     pub(super) fn checked_at_load(&self) -> Self {
-        let found = self.unusable_in_use();
+        let (found, destinations) = self.read_those_in_use();
         let empty: HashSet<&Target> =
             found.iter().filter(|each| each.fault == Fault::Empty).map(|each| &each.file.target).collect();
 
@@ -88,11 +111,20 @@ impl SecretFiles {
         for file in &mut files {
             file.was_loaded_empty = file.is_read_at_load && empty.contains(&file.target);
         }
-        SecretFiles { files, unusable: Mutex::new(lines(&found)) }
+        SecretFiles { files, unusable: Mutex::new(lines(&found)), destinations: Mutex::new(destinations) }
     }
 
-    fn unusable_in_use(&self) -> Vec<Unusable<'_>> {
-        unusable(self.files.iter().filter(|file| file.is_used))
+    fn read_those_in_use(&self) -> (Vec<Unusable<'_>>, ReceiverHashes) {
+        let in_use = self.files.iter().filter(|file| file.is_used);
+        let (found, hashes) = read(in_use.clone());
+
+        let mut destinations = ReceiverHashes::new();
+        for file in in_use {
+            let Some(receiver) = &file.destination_of else { continue };
+            let hash = destinations.entry(receiver.clone()).or_insert(Some(0));
+            *hash = combined(*hash, hashes.get(&file.target.path).copied());
+        }
+        (found, destinations)
     }
 
     /// Checks all secret and certificate files for a command-line tool, even unused ones, and returns the unusable
@@ -103,10 +135,10 @@ impl SecretFiles {
         let is_known = |file: &&SecretFile| !file.target.path.to_string_lossy().contains("$(");
         let is_usable_in_dir = |file: &SecretFile| {
             let target = Target { path: dir.join(&file.target.path), ..file.target };
-            unusable([&SecretFile { target, ..file.clone() }].into_iter()).is_empty()
+            read([&SecretFile { target, ..file.clone() }].into_iter()).0.is_empty()
         };
 
-        let mut found = unusable(self.files.iter().filter(is_known));
+        let (mut found, _) = read(self.files.iter().filter(is_known));
         found.retain(|each| each.file.target.path.is_absolute() || !is_usable_in_dir(each.file));
         found
     }
@@ -151,9 +183,13 @@ fn lines(found: &[Unusable<'_>]) -> Arc<[String]> {
     found.iter().map(ToString::to_string).collect()
 }
 
-/// Tries to read `files`, and returns the unusable ones. Each file is tried and reported once, however many keys name
-/// it.
-fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>> {
+fn combined(first: Option<u64>, second: Option<u64>) -> Option<u64> {
+    Some(xxh64(&second?.to_le_bytes(), first?))
+}
+
+/// Tries to read `files`, and returns the unusable ones and the hashes of what was read. Each file is tried and reported
+/// once, however many keys name it.
+fn read<'f>(files: impl Iterator<Item = &'f SecretFile>) -> (Vec<Unusable<'f>>, ContentHashes) {
     let mut targets = Vec::new();
     let mut keys: HashMap<&Target, Vec<&SecretFile>> = HashMap::new();
     for file in files {
@@ -164,7 +200,7 @@ fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>
         known.push(file);
     }
 
-    let mut faults = probe::faults(&targets);
+    let (mut faults, hashes) = probe::read(&targets);
     let judge = |target: &Target| {
         let mut affected = keys.remove(target)?;
         let fault = faults.remove(target).unwrap_or(Fault::LoadedEmpty);
@@ -179,5 +215,5 @@ fn unusable<'f>(files: impl Iterator<Item = &'f SecretFile>) -> Vec<Unusable<'f>
         let (file, others) = affected.split_first()?;
         Some(Unusable { file, fault, other_keys: others.len() })
     };
-    targets.iter().filter_map(judge).collect()
+    (targets.iter().filter_map(judge).collect(), hashes)
 }

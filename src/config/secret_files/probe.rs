@@ -6,12 +6,13 @@ use std::{
     fs, io,
     os::unix::fs::FileTypeExt as _,
     path::{Path, PathBuf},
-    sync::mpsc,
+    sync::{Arc, mpsc},
     thread::{self, JoinHandle},
     time::Duration,
 };
 
 use parking_lot::Mutex;
+use xxhash_rust::xxh64::xxh64;
 
 use crate::net::{
     http_client::{is_valid_url, read_pem_file, read_secret_now},
@@ -70,9 +71,18 @@ impl From<io::Error> for Fault {
 #[derive(Default)]
 struct Hanging(Mutex<Vec<(PathBuf, JoinHandle<()>)>>);
 
-/// Tries to read the secret and certificate files `targets`. Returns those that are unusable, each with its problem.
-pub(super) fn faults(targets: &[Target]) -> HashMap<Target, Fault> {
-    HANGING.faults(targets, READ_TIMEOUT, try_to_read)
+/// The hash of the content of each file that could be read and is not empty.
+pub(super) type ContentHashes = HashMap<PathBuf, u64>;
+
+/// Tries to read the secret and certificate files `targets`. Returns those that are unusable, each with its problem,
+/// and the hashes of what was read.
+pub(super) fn read(targets: &[Target]) -> (HashMap<Target, Fault>, ContentHashes) {
+    let hashes = Arc::<Mutex<ContentHashes>>::default();
+    let noted = Arc::clone(&hashes);
+    let faults = HANGING.faults(targets, READ_TIMEOUT, move |target| try_to_read(target, &noted));
+
+    let hashes = std::mem::take(&mut *hashes.lock());
+    (faults, hashes)
 }
 
 /// Whether a thread of an earlier check is still blocked on the file at `path`.
@@ -146,7 +156,7 @@ impl Hanging {
 
 type Results = mpsc::Receiver<Result<(), Fault>>;
 
-fn try_to_read(Target { path, content }: &Target) -> Result<(), Fault> {
+fn try_to_read(Target { path, content }: &Target, hashes: &Mutex<ContentHashes>) -> Result<(), Fault> {
     let kind = fs::metadata(path)?.file_type();
     if kind.is_dir() {
         return Err(Fault::Directory);
@@ -164,15 +174,18 @@ fn try_to_read(Target { path, content }: &Target) -> Result<(), Fault> {
         Content::Pem => read_pem_file(path),
         Content::Text | Content::Url => read_secret_now(&SecretSource::File(path.clone())),
     };
-    match text {
-        Ok(text) if text.trim().is_empty() => Err(Fault::Empty),
-        Ok(text) if *content == Content::Url && !is_valid_url(&text) => {
-            Err(Fault::NoUrl { is_template: text.contains("{{") })
-        }
-        Ok(_) => Ok(()),
-        // The reason may begin with the path, which may hold the value of a variable.
-        Err(error) => Err(Fault::Unreadable(error.reason.rsplit(": ").next().unwrap_or_default().to_owned())),
+    // The reason may begin with the path, which may hold the value of a variable.
+    let text =
+        text.map_err(|error| Fault::Unreadable(error.reason.rsplit(": ").next().unwrap_or_default().to_owned()))?;
+    if text.trim().is_empty() {
+        return Err(Fault::Empty);
     }
+
+    hashes.lock().insert(path.clone(), xxh64(text.trim().as_bytes(), 0));
+    if *content == Content::Url && !is_valid_url(&text) {
+        return Err(Fault::NoUrl { is_template: text.contains("{{") });
+    }
+    Ok(())
 }
 
 fn is_null_device(path: &Path) -> bool {
@@ -181,8 +194,6 @@ fn is_null_device(path: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use super::*;
 
     #[test]

@@ -182,3 +182,28 @@ fn a_tool_also_looks_beside_the_configuration_and_at_unused_keys() {
     let found = loaded.secret_files.unusable_from(dir.path());
     assert_eq!(Vec::from_iter(found.iter().map(|each| &*each.file.key)), ["global.slack_api_url_file"]);
 }
+
+#[test]
+fn the_hash_of_a_destination_follows_its_file_and_no_password() {
+    let dir = folder();
+    let write = |name: &str, content: &str| fs::write(dir.path().join(name), content).unwrap();
+    write("url", "http://a/{{ .Status }}");
+
+    let lists =
+        "webhook_configs: [{url_file: DIR/url, http_config: {basic_auth: {username: a, password_file: DIR/good}}}]";
+    let files = loaded(&dir, lists, "", &LoadOptions::default()).secret_files;
+    let hash = || files.destination_hash(["plain", "r"].into_iter());
+    let first = hash().unwrap();
+    assert_eq!(files.destination_hash(["plain"].into_iter()), None);
+
+    for (name, content, is_same) in [
+        ("good", "another password", Some(true)),
+        ("url", "http://b/", Some(false)),
+        ("url", "", None),
+        ("url", "http://a/{{ .Status }}\r\n", Some(true)),
+    ] {
+        write(name, content);
+        files.check();
+        assert_eq!(hash().map(|hash| hash == first), is_same, "{content}");
+    }
+}

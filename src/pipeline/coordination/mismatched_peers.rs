@@ -2,7 +2,11 @@
 //! same name may be somebody else there. A mismatch is normal for a minute during a rolling change, and worth a warning
 //! otherwise.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Once},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -18,11 +22,12 @@ pub(super) struct MismatchedPeers {
     metrics: Arc<Metrics>,
     /// For each peer whose configuration differs from this node's, when it last offered an alert.
     offered_at: Mutex<BTreeMap<String, Instant>>,
+    destination_logged: Once,
 }
 
 impl MismatchedPeers {
     pub fn new(clock: Clock, metrics: Arc<Metrics>) -> Self {
-        MismatchedPeers { clock, metrics, offered_at: Mutex::default() }
+        MismatchedPeers { clock, metrics, offered_at: Mutex::default(), destination_logged: Once::new() }
     }
 
     /// Records that an alert from `peer` was ignored because its configuration differs. Logs a warning unless that is
@@ -42,6 +47,18 @@ impl MismatchedPeers {
                 "peer has another configuration; each node notifies only the alerts that are posted to it until both have the same file"
             );
         }
+    }
+
+    /// Logs, once in the life of the process, that an alert from `peer` was ignored because its destination differs.
+    /// That is no fault, since each site or node may have a URL of its own.
+    pub fn note_destination(&self, peer: &str) {
+        self.destination_logged.call_once(|| {
+            tracing::info!(
+                component = "cluster",
+                peer,
+                "peer has another URL or key in a receiver's file; while that lasts, each node notifies that receiver only of the alerts that are posted to it"
+            );
+        });
     }
 
     pub fn peers(&self) -> Vec<String> {

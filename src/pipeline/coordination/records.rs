@@ -98,6 +98,10 @@ impl cluster::State for Records {
                 self.mismatched.note(from);
                 Merge::Known
             }
+            Some(Merged::OtherDestination) => {
+                self.mismatched.note_destination(from);
+                Merge::Known
+            }
             Some(_) => Merge::Changed,
             None => {
                 tracing::warn!(component = "cluster", from, ?kind, "cannot decode a peer's record");
@@ -174,7 +178,7 @@ impl Records {
 
     fn on_merged(&self, merged: &Merged) {
         match merged {
-            Merged::Unchanged | Merged::Silence | Merged::ConfigMismatch => {}
+            Merged::Unchanged | Merged::Silence | Merged::ConfigMismatch | Merged::OtherDestination => {}
             Merged::Log(key) => self.on_log_entry(key),
             Merged::Alert(entry, change, record) => {
                 self.publisher.on_received(entry.fingerprint(), record);

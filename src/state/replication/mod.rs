@@ -12,6 +12,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
+use arc_swap::ArcSwapOption;
 use bytes::Bytes;
 use wire::{Origin, decode_shared, encode_shared};
 
@@ -22,7 +23,7 @@ use super::{
     silence::Silences,
 };
 use crate::{
-    alert::{Alert, Change, Entry, Fingerprint, Source},
+    alert::{Alert, Change, Entry, Fingerprint, Labels, Source},
     base::{clock::Time, durations::CLOCK_WRONG, storage::snapshot::SnapshotError},
     cluster::{Digest, Missing, Scope},
 };
@@ -52,6 +53,9 @@ pub enum Merged {
     /// The peer's alert was ignored, because the alert or its latest firing is new to this node, and the peer has a
     /// different configuration. A receiver of the same name may stand for different people on the two nodes.
     ConfigMismatch,
+    /// The peer's alert was ignored for the same reason, because a file such as a `url_file` of its receiver has another
+    /// content there.
+    OtherDestination,
 }
 
 /// This node's copy of the replicated state. It merges the peers' records, and supplies records and digests to them.
@@ -63,17 +67,31 @@ pub struct Replica {
     pub config_hash: Arc<ConfigHashes>,
 }
 
-/// The hashes of the active configuration. Both are 0 until one is loaded.
-#[derive(Debug, Default)]
+/// A function that hashes the content of the files that say who is notified of an alert with the given labels, such as
+/// its receiver's `url_file`. It returns `None` if there is no such file, or if one cannot be read.
+pub type DestinationHash = Box<dyn Fn(&Labels) -> Option<u64> + Send + Sync>;
+
+/// The hashes of the active configuration. They are 0 until one is loaded.
+#[derive(Default)]
 pub struct ConfigHashes {
     text: AtomicU64,
     content: AtomicU64,
+    destinations: ArcSwapOption<DestinationHash>,
 }
 
 impl ConfigHashes {
     pub fn set(&self, text: u64, content: u64) {
         self.text.store(text, Ordering::Relaxed);
         self.content.store(content, Ordering::Relaxed);
+    }
+
+    /// Sets the function that hashes an alert's destination files, or `None` if the configuration has no such file.
+    pub fn set_destinations(&self, hash: Option<DestinationHash>) {
+        self.destinations.store(hash.map(Arc::new));
+    }
+
+    fn destination(&self, labels: &Labels) -> Option<u64> {
+        self.destinations.load().as_ref().and_then(|hash| hash(labels))
     }
 
     /// Returns the hash of the configuration file's bytes. Release 0.2.0 knows only this hash.
@@ -128,11 +146,22 @@ impl Replica {
             || origin.content_hash == self.config_hash.content();
         let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.firing_number < alert.firing_number;
         // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
-        if !has_same_config && own.is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(&own)) {
+        let is_new = || own.as_ref().is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(own));
+        if !has_same_config && is_new() {
             return Ok(Merged::ConfigMismatch);
+        }
+        if origin.destination_hash.is_some() && is_new() && self.has_other_destination(&alert, origin) {
+            return Ok(Merged::OtherDestination);
         }
 
         Ok(self.insert(alert, origin.only_on_disk, now))
+    }
+
+    /// Whether this node would send `alert` to somebody else than the peer that `origin` describes. If either hash is
+    /// unknown, as with an unreadable file or an older release, the nodes count as equal, so that no alert is lost.
+    fn has_other_destination(&self, alert: &Alert, origin: Origin) -> bool {
+        let Some(theirs) = origin.destination_hash else { return false };
+        self.config_hash.destination(&alert.labels).is_some_and(|own| own != theirs)
     }
 
     /// Merges a resolved alert from a peer, even if it ended too long ago for a normal merge. Use it only when a peer
@@ -142,6 +171,10 @@ impl Replica {
     /// `bytes` is not a valid record of an alert.
     pub fn merge_undelivered_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
         let (alert, origin) = decode_shared(bytes)?;
+        if self.has_other_destination(&alert, origin) {
+            return Ok(Merged::OtherDestination);
+        }
+
         Ok(self.insert(alert, origin.only_on_disk, now))
     }
 
@@ -169,6 +202,7 @@ impl Replica {
             text_hash: self.config_hash.text(),
             content_hash: self.config_hash.content(),
             only_on_disk: entry.source() == Source::Disk,
+            destination_hash: self.config_hash.destination(&alert.labels),
         };
         encode_shared(&alert, origin)
     }

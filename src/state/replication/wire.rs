@@ -60,6 +60,8 @@ struct AlertMessage {
     content_hash: u64,
     #[prost(bool, tag = "18")]
     is_stored: bool,
+    #[prost(fixed64, optional, tag = "19")]
+    destination_hash: Option<u64>,
 }
 
 /// The fields of a replicated alert that describe the node that sent it, such as the hash of its configuration. Older
@@ -72,6 +74,8 @@ pub(super) struct Origin {
     /// Whether the sending node has only loaded the alert from its disk, and has had no confirmation that it is still
     /// current.
     pub only_on_disk: bool,
+    /// The hash of the sending node's destination files for this alert (see [`super::DestinationHash`]).
+    pub destination_hash: Option<u64>,
 }
 
 impl AlertMessage {
@@ -99,6 +103,7 @@ impl AlertMessage {
             config_hash: 0,
             content_hash: 0,
             is_stored: false,
+            destination_hash: None,
         }
     }
 }
@@ -119,8 +124,14 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
 
-    let Origin { text_hash: config_hash, content_hash, only_on_disk } = origin;
-    let message = AlertMessage { config_hash, content_hash, is_stored: only_on_disk, ..REUSED.take().refilled(alert) };
+    let Origin { text_hash: config_hash, content_hash, only_on_disk, destination_hash } = origin;
+    let message = AlertMessage {
+        config_hash,
+        content_hash,
+        is_stored: only_on_disk,
+        destination_hash,
+        ..REUSED.take().refilled(alert)
+    };
     let start = out.len();
     message.encode_raw(out);
 
@@ -182,8 +193,12 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
     };
     alert.normalize_bounds();
 
-    let origin =
-        Origin { text_hash: message.config_hash, content_hash: message.content_hash, only_on_disk: message.is_stored };
+    let origin = Origin {
+        text_hash: message.config_hash,
+        content_hash: message.content_hash,
+        only_on_disk: message.is_stored,
+        destination_hash: message.destination_hash,
+    };
     Ok((alert, origin))
 }
 
