@@ -136,7 +136,7 @@ receivers:
     let mail = smtp.wait("the first mail", |mails| mails.first().cloned());
     assert!(mail.text.contains("[FIRING:2]"), "{}", mail.text);
 
-    // Silenced: only the other alert is notified as resolved.
+    // Silenced: that is no news, and does not hold back the alert's resolution.
     let now = chrono::DateTime::<chrono::Utc>::from(std::time::SystemTime::now());
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "AppNeedsCare", "isRegex": false}],
@@ -161,9 +161,12 @@ receivers:
     );
 
     app.broken.store(false, Ordering::SeqCst);
-    let last =
-        hook.wait("the end is told", |notifications| notifications.iter().find(|t| t.status() == "resolved").cloned());
-    assert_eq!(last.alerts("alertname"), ["AppBroken"]);
+    hook.wait("both ends are told", |notifications| {
+        let resolved = notifications.iter().filter(|notification| notification.status() == "resolved");
+        let mut names: Vec<String> = resolved.flat_map(|notification| notification.alerts("alertname")).collect();
+        names.sort();
+        (names == ["AppBroken", "AppNeedsCare"]).then_some(())
+    });
     smtp.wait("the end is mailed", |mails| mails.iter().any(|m| m.text.contains("[RESOLVED]")).then_some(()));
     wait_for("nothing is left", Duration::from_secs(20), || {
         server.get("/api/v2/alerts").as_array()?.is_empty().then_some(())
