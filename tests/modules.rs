@@ -88,7 +88,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
     ("carillonctl/alert", "differing overview muted"),
     ("carillonctl/help", "tree examples page suggest"),
-    ("carillonctl/silence", "query unmatched add update import"),
+    ("carillonctl/silence", "query matched slips add update import"),
     ("carillonctl/doctor", "answers examine coverage show"),
     (
         "carillonctl/drill",

@@ -12,6 +12,7 @@ use crate::go::text::parse_flag_duration;
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Options of all commands")]
+#[allow(clippy::struct_excessive_bools, reason = "flags")]
 pub struct Globals {
     /// Form of dates, as a Go layout.
     #[arg(long = "date.format", value_name = "LAYOUT", default_value = "2006-01-02 15:04:05 MST", global = true)]
@@ -56,6 +57,9 @@ pub struct Globals {
     /// The width of the terminal, if a person reads the output.
     #[arg(skip)]
     pub columns: Option<usize>,
+    /// Whether a command that succeeds may print hints. Only a person wants them: cron would mail them.
+    #[arg(skip)]
+    pub shows_hints: bool,
     /// For a first argument that is taken as an alertname, but looks like a command: `alert list`.
     #[arg(skip)]
     pub command_hint: Option<String>,
@@ -132,6 +136,8 @@ pub enum SilenceCommand {
     ///
     /// Each argument is a matcher: name=value, name!=value, name=~regex, name!~regex. If the first argument is no
     /// matcher it is the alertname.
+    ///
+    /// On a terminal it also says how many alerts the silence matches, and points out probable slips.
     Add(SilenceAddArgs),
     /// End silences now.
     Expire(SilenceExpireArgs),
@@ -139,7 +145,8 @@ pub enum SilenceCommand {
     Import(SilenceImportArgs),
     /// Show silences (what `silence` alone does).
     ///
-    /// Each argument is a matcher that the silence must have. If the first argument is no matcher it is the alertname.
+    /// Each argument is a matcher that the silence must have, with the same operator and value. If the first argument
+    /// is no matcher it is the alertname.
     Query(SilenceQueryArgs),
     /// Change silences: end, start, comment.
     Update(SilenceUpdateArgs),
@@ -147,6 +154,9 @@ pub enum SilenceCommand {
 
 #[derive(Debug, Args)]
 pub struct SilenceAddArgs {
+    /// Show the alerts that match, and create nothing.
+    #[arg(long = "dry-run")]
+    pub dry_run: bool,
     /// Author of the silence; by default the current user.
     #[arg(short, long, value_name = "NAME")]
     pub author: Option<String>,

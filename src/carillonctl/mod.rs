@@ -37,7 +37,7 @@ mod terminal;
 mod testing;
 
 use std::{
-    io::{self, Write},
+    io::{self, IsTerminal as _, Write},
     path::PathBuf,
     process::ExitCode,
 };
@@ -70,7 +70,10 @@ pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode
             command_hint.clone_from(&cli.globals.command_hint);
             // Under the name `amtool` the output never adapts to the terminal, since scripts may have one too, as under
             // `kubectl exec -t`.
-            cli.globals.columns = terminal::columns().filter(|_| name != "amtool");
+            if name != "amtool" {
+                cli.globals.columns = terminal::columns();
+                cli.globals.shows_hints = io::stderr().is_terminal();
+            }
             run(*cli, &mut out)
         }
         Err(error) => Err(error.into()),

@@ -58,6 +58,14 @@ pub struct Alert {
     pub status: AlertStatus,
     #[serde(default)]
     pub fingerprint: String,
+    /// The alert's receivers, in the order of their routes.
+    #[serde(default)]
+    pub receivers: Vec<ReceiverName>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub struct ReceiverName {
+    pub name: String,
 }
 
 impl Alert {

@@ -30,11 +30,10 @@ use crate::{
 
 /// The maximum size of a response in bytes. It is larger than any useful list of alerts or silences.
 const ANSWER_BYTES_MAX: usize = 1 << 30;
-/// The maximum size in bytes of a response that is fetched only to give the user a hint, such as that a new silence
-/// matches no alert.
+/// The maximum size in bytes of a response that is fetched only to give the user a hint, such as the label that was
+/// probably meant.
 const HINT_BYTES_MAX: usize = 2 << 20;
-/// The total time limit for requests that are made only to give the user a hint, such as that a new silence matches no
-/// alert.
+/// The total time limit for the requests that are made only to give the user a hint.
 const HINT_TIME: Duration = Duration::from_secs(2);
 /// The maximum number of bytes of an error response's body that are shown.
 const SHOWN_BYTES_MAX: usize = 2000;
@@ -177,7 +176,7 @@ impl Server {
     }
 
     /// Returns this client with tight limits on time and response size. It is for optional requests that only serve a
-    /// hint to the user, and must not delay a script.
+    /// hint to the user, and must not keep them waiting.
     pub fn for_hints(self) -> Self {
         let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
         Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }

@@ -39,10 +39,9 @@ pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write
 
     let server = context.server().await?;
     let alerts = server.alerts(&filter).await?;
-    let found_none = alerts.is_empty();
-    print(alerts, context, out)?;
+    print(&alerts, context, out)?;
 
-    if found_none && !args.matchers.is_empty() {
+    if context.globals.shows_hints && alerts.is_empty() && !args.matchers.is_empty() {
         out.flush()?;
         match muted::hint(&server.for_hints(), filter).await {
             Some(hint) => terminal::hint(&hint),
@@ -52,12 +51,17 @@ pub async fn query(args: &AlertQueryArgs, context: &Context, out: &mut dyn Write
     Ok(())
 }
 
-fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
+/// Prints `alerts` in the format of `--output`, or as an overview on a terminal.
+///
+/// # Errors
+/// The output cannot be written.
+pub fn print(alerts: &[Item<Alert>], context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     if context.globals.output == Output::Json {
-        return output::json_list(&alerts, out);
+        return output::json_list(alerts, out);
     }
 
-    alerts.sort_by_key(|alert| alert.value.starts_at.0);
+    let mut alerts: Vec<&Alert> = alerts.iter().map(|alert| &alert.value).collect();
+    alerts.sort_by_key(|alert| alert.starts_at.0);
 
     let layout = &context.globals.date_format;
     if let Some(columns) = context.globals.columns
@@ -65,7 +69,6 @@ fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -
     {
         let date_format = context.is_set("date.format").then_some(layout.as_str());
         let view = View { columns, now: context.clock.now(), date_format, paint: Paint::of_output() };
-        let alerts = alerts.iter().map(|alert| &alert.value).collect();
         return Ok(write!(out, "{}", overview::text(alerts, &view))?);
     }
 
@@ -77,11 +80,11 @@ fn print(mut alerts: Vec<Item<Alert>>, context: &Context, out: &mut dyn Write) -
     Ok(write!(out, "{}", table.text())?)
 }
 
-fn simple_table(alerts: &[Item<Alert>], layout: &str) -> Table {
+fn simple_table(alerts: &[&Alert], layout: &str) -> Table {
     let mut table = Table::default();
     table.row(["Alertname", "Starts At", "Summary", "State"]);
 
-    for Alert { labels, annotations, starts_at, status, .. } in alerts.iter().map(|alert| &alert.value) {
+    for Alert { labels, annotations, starts_at, status, .. } in alerts {
         let text = |map: &BTreeMap<String, String>, name: &str| map.get(name).cloned().unwrap_or_default();
         let name = text(labels, "alertname");
         let summary = text(annotations, "summary");
@@ -90,11 +93,11 @@ fn simple_table(alerts: &[Item<Alert>], layout: &str) -> Table {
     table
 }
 
-fn extended_table(alerts: &[Item<Alert>], layout: &str) -> Table {
+fn extended_table(alerts: &[&Alert], layout: &str) -> Table {
     let mut table = Table::default();
     table.row(["Labels", "Annotations", "Starts At", "Ends At", "Generator URL", "State"]);
 
-    for alert in alerts.iter().map(|alert| &alert.value) {
+    for alert in alerts {
         table.row([
             &*all(&alert.labels),
             &all(&alert.annotations),

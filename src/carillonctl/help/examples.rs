@@ -19,6 +19,7 @@ pub const ALL: &[Example] = &[
         r#"alert add DiskFull instance=db-1 --annotation='summary="/var is full"'"#,
     ),
     ("Silence an alert for two hours", "silence add DiskFull instance=db-1 -d 2h -c 'disk ordered'"),
+    ("Show which alerts a silence would mute", "silence add 'instance=~db-.*' --dry-run"),
     (
         "Acknowledge it: Carillon extends the silence while the alert fires",
         "silence add DiskFull instance=db-1 -d 15m -c 'ACK! looking into it'",

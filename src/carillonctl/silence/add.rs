@@ -1,11 +1,14 @@
-//! `silence add`: creates a silence and prints its id.
+//! `silence add`: creates a silence and prints its id. With `--dry-run` it prints the matching alerts instead.
 
 use std::io::Write;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::unmatched;
-use crate::carillonctl::{args::SilenceAddArgs, context::Context, error::CtlError, parse, terminal};
+use super::{matched, slips};
+use crate::{
+    alert::matcher::Matcher,
+    carillonctl::{alert, args::SilenceAddArgs, context::Context, error::CtlError, parse, terminal},
+};
 
 pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
@@ -13,6 +16,37 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         return Err(CtlError::NoMatchers);
     }
 
+    let silence = to_post(args, &matchers, context)?;
+    let server = context.server().await?;
+    let matched = if args.dry_run {
+        let matched = matched::alerts(&server, &matchers).await?;
+        alert::print(&matched, context, out)?;
+        Ok(matched)
+    } else {
+        writeln!(out, "{}", server.post_silence(&silence).await?)?;
+        out.flush()?;
+        if !context.globals.shows_hints {
+            return Ok(());
+        }
+        matched::alerts(&server, &matchers).await
+    };
+
+    if context.globals.shows_hints {
+        let of_alerts = match matched {
+            Ok(matched) => matched::hints(server, &matchers, &matched, context).await,
+            Err(error) => vec![format!("the silence was created, but its alerts could not be counted: {error}")],
+        };
+
+        out.flush()?;
+        for hint in of_alerts.into_iter().chain(slips::hints(context.mode, &args.matchers, &matchers)) {
+            terminal::hint(&hint);
+        }
+    }
+    Ok(())
+}
+
+/// Checks the flags, and returns the silence as the API takes it.
+fn to_post(args: &SilenceAddArgs, matchers: &[Matcher], context: &Context) -> Result<Value, CtlError> {
     let starts = parse::time("start", &args.start)?.unwrap_or_else(|| context.clock.now().into());
     let ends = match parse::time("end", &args.end)? {
         Some(ends) => ends,
@@ -22,7 +56,7 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
         return Err(CtlError::StartsAfterEnd);
     }
 
-    if args.require_comment && args.comment.is_empty() {
+    if args.require_comment && args.comment.is_empty() && !args.dry_run {
         return Err(CtlError::NoComment);
     }
 
@@ -34,24 +68,14 @@ pub async fn run(args: &SilenceAddArgs, context: &Context, out: &mut dyn Write) 
             json!({ "name": matcher.name(), "value": matcher.value(), "isRegex": op.is_regex(), "isEqual": op.is_equal() })
         })
         .collect();
-    let silence = json!({
+    Ok(json!({
         "matchers": posted,
         "startsAt": parse::time_text(starts),
         "endsAt": parse::time_text(ends),
         "createdBy": args.author.clone().unwrap_or_else(user),
         "comment": args.comment,
         "annotations": annotations,
-    });
-
-    let server = context.server().await?;
-    let id = server.post_silence(&silence).await?;
-    writeln!(out, "{id}")?;
-    out.flush()?;
-
-    if let Some(hint) = unmatched::hint(&server.for_hints(), &matchers).await {
-        terminal::hint(&hint);
-    }
-    Ok(())
+    }))
 }
 
 /// The current user's name, from `/etc/passwd`, else from `$USER`.

@@ -2,8 +2,9 @@
 
 mod add;
 mod import;
+mod matched;
 mod query;
-mod unmatched;
+mod slips;
 mod update;
 
 use std::io::Write;

@@ -5,6 +5,7 @@ use std::io::Write;
 use chrono::TimeDelta;
 
 use crate::{
+    alert::matcher::{MatchOp, ParseMode, parse_matcher},
     base::clock::{Time, delta},
     carillonctl::{
         args::{Output, SilenceQueryArgs},
@@ -13,6 +14,7 @@ use crate::{
         model::{Item, Silence, SilenceMatcher},
         output, parse,
         table::Table,
+        terminal,
     },
 };
 
@@ -23,11 +25,31 @@ pub async fn run(args: &SilenceQueryArgs, context: &Context, out: &mut dyn Write
 
     let now = context.clock.now();
     let wanted: Vec<_> = silences.into_iter().filter(|silence| is_wanted(&silence.value, args, now)).collect();
-    if wanted.is_empty() {
-        context.hint_at_command(&args.matchers);
+    let found_none = wanted.is_empty();
+    if args.quiet {
+        print_ids(&wanted, out)?;
+    } else {
+        print(wanted, context, out)?;
     }
 
-    if args.quiet { print_ids(&wanted, out) } else { print(wanted, context, out) }
+    if context.globals.shows_hints && found_none {
+        out.flush()?;
+        match pattern_hint(context.mode, &filter) {
+            Some(hint) => terminal::hint(&hint),
+            None => context.hint_at_command(&args.matchers),
+        }
+    }
+    Ok(())
+}
+
+/// Explains why a `filter` with a pattern or a negation may find nothing: the server does not apply it to values.
+fn pattern_hint(mode: ParseMode, filter: &[String]) -> Option<String> {
+    let mut matchers = filter.iter().filter_map(|text| parse_matcher(mode, text).ok());
+    let pattern = matchers.find(|matcher| matcher.op() != MatchOp::Equal)?;
+    Some(format!(
+        "{pattern} finds only silences that have this very matcher, and not those whose values it matches. \
+         To search by a pattern, use `silence query | grep`."
+    ))
 }
 
 fn is_wanted(silence: &Silence, args: &SilenceQueryArgs, now: Time) -> bool {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     alert::{
-        Labels,
+        Labels, has_heartbeat_name,
         matcher::{Literals, MatchOp, Matcher, Matchers},
     },
     config::Route,
@@ -71,6 +71,11 @@ impl Expectations {
 
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
+    }
+
+    /// Whether something probably waits for the alert `name`, whose first route leads to `receiver`.
+    pub fn is_heartbeat(&self, name: &str, receiver: Option<&str>) -> bool {
+        has_heartbeat_name(name) || self.0.contains_key(name) || receiver.is_some_and(has_heartbeat_name)
     }
 
     /// Returns the labels of the `ExpectedAlertMissing` that would be raised if the alert with `labels` stopped

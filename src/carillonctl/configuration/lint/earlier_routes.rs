@@ -2,11 +2,8 @@
 
 use std::collections::HashMap;
 
-use super::matchers::matches_everything;
-use crate::{
-    alert::matcher::{MatchOp, Matcher},
-    config::Route,
-};
+use super::matchers::is_trivial;
+use crate::{alert::matcher::Matcher, config::Route};
 
 /// An index of the sibling routes without `continue` seen so far. An alert that matches one of them reaches no later
 /// sibling.
@@ -48,7 +45,6 @@ struct EarlierRoute<'r> {
 
 impl<'r> EarlierRoutes<'r> {
     pub fn add(&mut self, index: usize, route: &'r Route) {
-        let is_trivial = |matcher: &Matcher| matcher.op() != MatchOp::NotRegex && matches_everything(matcher);
         let conditions: Vec<&Matcher> = route.matchers.iter().filter(|matcher| !is_trivial(matcher)).collect();
 
         let rarest = conditions

@@ -3,7 +3,7 @@
 use super::findings::Lint;
 use crate::{
     alert::matcher::{MatchOp, Matcher, MatcherTypo},
-    carillonctl::configuration::note::Kind,
+    carillonctl::configuration::note::{Kind, Note},
 };
 
 impl Lint<'_> {
@@ -11,39 +11,47 @@ impl Lint<'_> {
     /// of the matcher list, such as `source_matchers`, for use in the advice.
     pub(super) fn matchers(&mut self, matchers: &[Matcher], path: &str, key: &str) {
         let at = self.at(path, "matchers");
-        for matcher in matchers {
-            self.typo(matcher, &at, key);
-            self.wide_expression(matcher, &at);
+        for note in matchers.iter().flat_map(|matcher| notes_of(matcher, key)) {
+            self.add(Kind::Matcher, &at, note.what, &note.allowed);
         }
     }
+}
 
-    fn typo(&mut self, matcher: &Matcher, at: &str, key: &str) {
-        let Some((typo, meant)) = matcher.typo() else { return };
-        let what = match typo {
-            MatcherTypo::Operator => "has a part of the operator in its value",
-            MatcherTypo::Quotes => "has quotes in its value",
-            MatcherTypo::PatternAsText => "compares the whole text: it is no regular expression",
-            MatcherTypo::Star => "has a * that only repeats the character before it",
-        };
+/// Returns the warnings about `matcher` by itself, without their place. `key` names its list in the advice.
+pub fn notes_of(matcher: &Matcher, key: &str) -> impl Iterator<Item = Note> {
+    typo(matcher, key).into_iter().chain(wide_expression(matcher))
+}
 
-        let otherwise = matcher.deliberate().map(|same| format!(". If it is meant, write {same}")).unwrap_or_default();
-        let advice = format!("unless that is meant, write {meant} in {key} instead{otherwise}");
-        self.add(Kind::Matcher, at, format!("{} {what}", matcher.as_written()), &advice);
+fn typo(matcher: &Matcher, key: &str) -> Option<Note> {
+    let (typo, meant) = matcher.typo()?;
+    let what = match typo {
+        MatcherTypo::Operator => "has a part of the operator in its value",
+        MatcherTypo::Quotes => "has quotes in its value",
+        MatcherTypo::PatternAsText => "compares the whole text: it is no regular expression",
+        MatcherTypo::Star => "has a * that only repeats the character before it",
+    };
+
+    let otherwise = matcher.deliberate().map(|same| format!(". If it is meant, write {same}")).unwrap_or_default();
+    let allowed = format!("unless that is meant, write {meant} in {key} instead{otherwise}");
+    Some(Note { what: format!("{} {what}", matcher.as_written()), allowed, ..Note::default() })
+}
+
+fn wide_expression(matcher: &Matcher) -> Option<Note> {
+    if !matches_everything(matcher) {
+        return None;
     }
 
-    fn wide_expression(&mut self, matcher: &Matcher, at: &str) {
-        if !matches_everything(matcher) {
-            return;
-        }
+    let (what, advice) = if matcher.op() == MatchOp::NotRegex {
+        ("matches nothing", "remove it, or narrow the expression")
+    } else {
+        ("matches everything, also alerts without this label", "use .+ if the label must be there, or else remove it")
+    };
+    Some(Note { what: format!("{} {what}", matcher.as_written()), allowed: advice.to_owned(), ..Note::default() })
+}
 
-        let matcher = matcher.as_written();
-        if matcher.op() == MatchOp::NotRegex {
-            self.add(Kind::Matcher, at, format!("{matcher} matches nothing"), "remove it, or narrow the expression");
-        } else {
-            let what = format!("{matcher} matches everything, also alerts without this label");
-            self.add(Kind::Matcher, at, what, "use .+ if the label must be there, or else remove it");
-        }
-    }
+/// Whether every alert passes `matcher`.
+pub fn is_trivial(matcher: &Matcher) -> bool {
+    matcher.op() == MatchOp::Regex && matches_everything(matcher)
 }
 
 /// Whether the regular expression of `matcher` seems to match every value, judged by a few very different samples. With

@@ -49,6 +49,15 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> V
     lint.notes
 }
 
+/// Runs the checks of a route's matchers on `matchers`, which stand in no file. `key` names their list in the advice.
+pub fn of_matchers(matchers: &[Matcher], key: &str) -> Vec<Note> {
+    let mut notes: Vec<Note> = matchers.iter().flat_map(|matcher| matchers::notes_of(matcher, key)).collect();
+    if let Some(found) = Contradiction::among(matchers.iter()) {
+        notes.push(Note { what: found.to_string(), allowed: found.advice(key), ..Note::default() });
+    }
+    notes
+}
+
 impl Lint<'_> {
     /// Runs the route checks on `route` and all routes below it. `above` has the matchers of its ancestors, or is
     /// `None` if those matchers contradict each other.

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    alert::has_heartbeat_name,
     pipeline::on_call::Expectations,
     web::ui::{
         context::Context,
@@ -17,15 +16,10 @@ use crate::{
 /// The warning names the heartbeats, and uses `change`, such as "This silence", as its grammatical subject.
 pub fn warning(cx: &Context<'_>, alerts: &[&ShownAlert], change: &str) -> Option<Html> {
     let expected = Expectations::of(&cx.config.route);
-    let expected: BTreeSet<&str> = expected.names().collect();
     let is_heartbeat = |alert: &&&ShownAlert| {
         let groups = alert.group_indices().filter_map(|index| cx.snapshot.groups.get(index));
         let first = groups.min_by_key(|group| group.info.route_index);
-        let name = alert.name();
-
-        has_heartbeat_name(name)
-            || expected.contains(name)
-            || first.is_some_and(|group| has_heartbeat_name(&group.info.receiver.name))
+        expected.is_heartbeat(alert.name(), first.map(|group| &*group.info.receiver.name))
     };
 
     let names: BTreeSet<&str> = alerts.iter().filter(is_heartbeat).map(|alert| alert.name()).collect();
