@@ -13,9 +13,21 @@ use super::{
 
 /// The completion script for bash. It asks the program for candidates, so it stays valid when commands or flags change.
 pub const BASH: &str = r#"_carillonctl_complete() {
-    local word=${COMP_WORDS[COMP_CWORD]} words
-    # A flag and its value are one word to us and three to the shell.
-    words=$("${COMP_WORDS[0]}" --completion-bash "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+    local word=${COMP_WORDS[COMP_CWORD]} rest=${COMP_LINE#*"${COMP_WORDS[0]}"} piece args=() last=-1 words
+    # Bash splits words at = and :, so pieces without a space between them are joined again.
+    for piece in "${COMP_WORDS[@]:1:COMP_CWORD}"; do
+        if [[ $last -lt 0 || -z $piece || $rest != "$piece"* ]]; then
+            last=$((last + 1))
+        fi
+        args[last]+=$piece
+        rest=${rest#*"$piece"}
+    done
+    # Within --flag=value, only the value is completed.
+    if [[ $last -ge 0 && ${args[last]} == --*=* && ${args[last]} != "$word" ]]; then
+        word=${args[last]#*=}
+        args=("${args[@]:0:last}" "${args[last]%%=*}" "$word")
+    fi
+    words=$("${COMP_WORDS[0]}" --completion-bash "${args[@]}" 2>/dev/null)
     COMPREPLY=( $(compgen -W "$words" -- "$word") )
     return 0
 }

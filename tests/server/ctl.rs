@@ -179,6 +179,27 @@ fn bash_completes_commands_flags_and_values() {
 }
 
 #[test]
+fn bash_completes_after_and_within_a_flag_with_an_equals_sign() {
+    // The keys go to an interactive shell, which splits the words itself. Ctrl-A then puts `echo` before the line.
+    for (typed, completed) in [
+        (
+            "--alertmanager.url=http://u:p@host:9093 silence ex",
+            "--alertmanager.url=http://u:p@host:9093 silence expire",
+        ),
+        ("--output=json sil", "--output=json silence"),
+        ("alert --output=j", "alert --output=json"),
+        ("silence add a=b --dry", "silence add a=b --dry-run"),
+        ("config routes --config.file=config/minim", "config routes --config.file=config/minimal.yml"),
+    ] {
+        let keys =
+            format!(r"source <(carillonctl completion bash)\ncarillonctl {typed}\t\001echo DO\047\047NE \nexit\n");
+        let script = format!("printf '{keys}' | HISTFILE= INPUTRC=/dev/null script -qc 'bash --norc -i' /dev/null");
+        let Some(shown) = proposed("bash", &script) else { return };
+        assert!(shown.join(" ").contains(&format!("DONE carillonctl {completed} ")), "{shown:?}");
+    }
+}
+
+#[test]
 fn fish_completes_commands_flags_and_values() {
     let complete =
         |line: &str| proposed("fish", &format!("carillonctl completion fish | source; complete -C '{line}'"));
