@@ -76,7 +76,7 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration/lint",
-        "findings matchers contradiction earlier_routes fallback grouping missed_hours rules",
+        "findings matchers bypassed contradiction earlier_routes fallback grouping missed_hours rules",
     ),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
     (

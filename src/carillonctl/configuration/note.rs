@@ -51,12 +51,14 @@ pub enum Kind {
     SilentFallback,
     /// No error with `--strict`: the route works, although a later alert may call nobody.
     UngroupedPager,
+    /// No error with `--strict`: the root must name a receiver, even if its children are meant to take all alerts.
+    BypassedReceiver,
 }
 
 impl Kind {
     /// Whether findings of this kind are only notes, which do not fail `--strict`.
     pub fn is_only_note(self) -> bool {
-        matches!(self, Kind::AbsentFile | Kind::SilentFallback | Kind::UngroupedPager)
+        matches!(self, Kind::AbsentFile | Kind::SilentFallback | Kind::UngroupedPager | Kind::BypassedReceiver)
     }
 
     pub fn name(self) -> String {

@@ -1,5 +1,6 @@
 //! Warnings about valid configurations that probably do not do what was meant.
 
+mod bypassed;
 mod contradiction;
 mod earlier_routes;
 mod fallback;
@@ -43,6 +44,7 @@ pub fn lint(config: &Config, places: &[Place], cluster: Cluster, now: Time) -> V
     lint.missed_hours(now);
     lint.fallback_routes();
     lint.ungrouped_pagers(&config.route, None, "route");
+    lint.bypassed_receivers();
     lint.receivers(config);
     lint.rules(config);
     lint.time_intervals(config, places);
