@@ -53,11 +53,11 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
 
 /// Looks for an invisible character that may have caused the configuration error `fault`, and returns a remark about
 /// it. The line of the error is searched first. For an undefined name, the lines that define names are searched next;
-/// for a syntax error, the indentation of every line.
+/// for a syntax error, which the parser may notice only later, all lines, the nearest first.
 fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String> {
     let at = |number: u32| {
         let line = lines.get((number as usize).checked_sub(1)?)?;
-        in_line(number as usize, line.split_once(" #").map_or(line, |(before_comment, _)| before_comment))
+        in_line(number as usize, without_comment(line))
     };
 
     let own = fault.line.or_else(|| line_of(places, &fault.path)).and_then(at);
@@ -65,7 +65,10 @@ fn in_lines_of(fault: &Fault, lines: &[&str], places: &[Place]) -> Option<String
         FaultKind::UndefinedReceiver | FaultKind::UndefinedInterval => {
             places.iter().filter(|place| place.key == "name").find_map(|place| at(place.line))
         }
-        _ if places.is_empty() => (1..).zip(lines).find_map(|(number, line)| in_line(number, indentation(line))),
+        _ if places.is_empty() => {
+            let remarks = (1..).zip(lines).filter_map(|(number, _)| Some((number, at(number)?)));
+            remarks.min_by_key(|(number, _)| fault.line.map(|line| line.abs_diff(*number))).map(|(_, remark)| remark)
+        }
         _ => None,
     })
 }
@@ -74,9 +77,8 @@ fn is_invisible(c: char) -> bool {
     !c.is_ascii() && !is_printable(c)
 }
 
-fn indentation(line: &str) -> &str {
-    let content = line.trim_start_matches(|c| c == ' ' || is_invisible(c));
-    line.strip_suffix(content).unwrap_or_default()
+fn without_comment(line: &str) -> &str {
+    if line.starts_with('#') { "" } else { line.split_once(" #").map_or(line, |(before, _)| before) }
 }
 
 fn in_line(number: usize, line: &str) -> Option<String> {
@@ -118,6 +120,11 @@ mod tests {
         for (route, name) in [
             ("\u{a0} receiver: a", "line 2 has the invisible character U+00A0, no-break space"),
             ("  receiver:\u{a0}a", "U+00A0, no-break space"),
+            ("  receiver:\u{a0}a\n  group_by: [b]", "line 2 has the invisible character U+00A0"),
+            (
+                "  labels: {a: b\u{200d}}\n  receiver: a\n  routes:\n  - receiver:\u{a0}a\n    continue: true",
+                "line 5 has",
+            ),
             ("  receiver: a\u{200b}", "U+200B, zero-width space"),
             ("  receiver: a\n  group_wait: 1m\u{202f}", "U+202F, narrow no-break space"),
             ("  receiver: a\n  routes:\n\u{3000}- receiver: a\n    continue: true", "U+3000, ideographic space"),
@@ -126,6 +133,12 @@ mod tests {
             let said = said(route);
             assert!(said[0].contains(name) && said[1..].iter().any(|reason| reason.contains(name)), "{said:?}");
         }
+    }
+
+    #[test]
+    fn a_character_in_a_comment_is_not_blamed_for_a_syntax_error() {
+        let said = said("# a\u{a0}note\n  receiver:a\n  group_by: [b] # a\u{a0}note");
+        assert!(said[0].contains("mapping values") && !said[0].contains("invisible"), "{said:?}");
     }
 
     #[test]
