@@ -21,26 +21,8 @@ pub fn nearest<'c>(word: &str, candidates: impl IntoIterator<Item = &'c str>) ->
 
 /// Returns the edit distance between `a` and `b`. Swapping two adjacent characters counts as one edit.
 pub fn distance(a: &str, b: &str) -> usize {
-    let a: Vec<char> = a.chars().take(CHARS_MAX).collect();
-    let b: Vec<char> = b.chars().take(CHARS_MAX).collect();
-    let at = |row: &[usize], j: usize| row.get(j).copied().unwrap_or(CHARS_MAX);
-    let mut before: Vec<usize> = Vec::new();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-
-    for (i, from) in a.iter().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, to) in b.iter().enumerate() {
-            let mut least = (at(&row, j) + usize::from(from != to)).min(at(&row, j + 1) + 1).min(at(&next, j) + 1);
-            let is_transposed = i > 0 && j > 0 && a.get(i - 1) == Some(to) && b.get(j - 1) == Some(from);
-            if is_transposed {
-                least = least.min(at(&before, j - 1) + 1);
-            }
-            next.push(least);
-        }
-        before = std::mem::replace(&mut row, next);
-    }
-
-    row.last().copied().unwrap_or(0)
+    let start = |word: &str| word.chars().take(CHARS_MAX).collect::<String>();
+    strsim::osa_distance(&start(a), &start(b))
 }
 
 #[cfg(test)]
@@ -58,5 +40,11 @@ mod tests {
         for other in ["", "D", "DiskSlow", "NodeDown"] {
             assert_eq!(near(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn a_swap_is_one_edit_and_only_the_start_of_a_long_word_counts() {
+        assert_eq!(distance("größe", "grßöe"), 1);
+        assert_eq!(distance(&"a".repeat(1000), &"é".repeat(1000)), CHARS_MAX);
     }
 }
