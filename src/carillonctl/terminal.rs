@@ -9,6 +9,7 @@ use std::{
 };
 
 use tokio::time::Instant;
+use unicode_width::UnicodeWidthStr as _;
 
 use crate::base::clock::Clock;
 
@@ -78,21 +79,7 @@ pub fn columns() -> Option<usize> {
 
 /// Returns the number of terminal columns that `text` takes. `text` must have no control characters.
 pub fn width(text: &str) -> usize {
-    text.chars().map(char_width).sum()
-}
-
-/// Returns the number of terminal columns that `c` takes: two for East Asian scripts and emoji, else one.
-fn char_width(c: char) -> usize {
-    match u32::from(c) {
-        0x1100..=0x115F
-        | 0x2E80..=0xA4CF
-        | 0xAC00..=0xD7A3
-        | 0xF900..=0xFAFF
-        | 0xFF00..=0xFF60
-        | 0x1_F300..=0x1_FAFF
-        | 0x2_0000..=0x3_FFFD => 2,
-        _ => 1,
-    }
+    text.width()
 }
 
 /// Truncates `text` to `max_width` columns, ending it with an ellipsis if anything is cut off.
@@ -104,12 +91,10 @@ pub fn cut(text: &str, max_width: usize) -> String {
         return String::new();
     }
 
-    let mut used = 0;
-    let start = text.chars().take_while(|c| {
-        used += char_width(*c);
-        used < max_width
-    });
-    format!("{}…", start.collect::<String>().trim_end())
+    // Whole beginnings are measured, because an emoji may consist of several characters.
+    let starts: Vec<&str> = text.char_indices().map(|(at, _)| &text[..at]).collect();
+    let fitting = starts.partition_point(|start| width(start) < max_width);
+    format!("{}…", starts[..fitting].last().map_or("", |start| start.trim_end()))
 }
 
 /// Escapes all control characters, so that the text is one line whose width is known.
@@ -133,7 +118,7 @@ pub fn wrapped(text: &str, indent: &str) -> String {
     let mut out = String::new();
     let mut column = indent.len();
     for word in text.split(' ') {
-        let width = word.chars().count();
+        let width = width(word);
         if !out.is_empty() && column + 1 + width > COLUMNS {
             out.extend(["\n", indent]);
             column = indent.len();
@@ -335,6 +320,15 @@ mod tests {
         Screen { out: &mut out, is_terminal: true }.write_all(b"\x1bc").unwrap();
         Screen { out: &mut out, is_terminal: false }.write_all(b"\x1bc").unwrap();
         assert_eq!(out, b"\\u{1b}c\x1bc");
+    }
+
+    #[test]
+    fn emoji_and_accents_take_their_real_columns() {
+        assert_eq!(["✅", "⚠\u{fe0f}", "e\u{301}", "語"].map(width), [2, 2, 1, 2]);
+
+        assert_eq!(cut("e\u{301}e\u{301}e\u{301}", 2), "e\u{301}…");
+        assert_eq!(cut(&"⚠\u{fe0f}".repeat(5), 5), "⚠\u{fe0f}⚠\u{fe0f}…");
+        assert_eq!(cut("語語", 1), "…");
     }
 
     #[test]
