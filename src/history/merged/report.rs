@@ -217,52 +217,38 @@ impl Report {
     /// such as per `alertname`. The first column has the label names, and is empty in the rows per integration.
     #[must_use]
     pub fn csv(&self) -> String {
-        let mut out = String::from(
-            "by,value,receiver,integration,firing,at_night,repeats,resolved,failed_attempts,undelivered,firings,short_firings,\
-             flapping,acknowledged,seconds_to_acknowledge,from,until,gaps,never_delivered\r\n",
-        );
+        let head = "by,value,receiver,integration,firing,at_night,repeats,resolved,failed_attempts,undelivered,firings,\
+                    short_firings,flapping,acknowledged,seconds_to_acknowledge,from,until,gaps,never_delivered\r\n";
+        // All texts are quoted, because some spreadsheets also split at semicolons and tabs.
+        let mut writer = csv::WriterBuilder::new()
+            .quote_style(csv::QuoteStyle::NonNumeric)
+            .terminator(csv::Terminator::CRLF)
+            .has_headers(false)
+            .from_writer(Vec::from(head));
 
         let rows =
             self.receivers.iter().map(|row| ("", row)).chain(self.subjects.iter().map(|row| (self.by.as_str(), row)));
-        let time = |at: Time| at.format("%Y-%m-%dT%H:%M:%SZ");
-        let from = time(self.from);
-        let until = time(self.until);
+        let period = [self.from, self.until].map(|at| at.format("%Y-%m-%dT%H:%M:%SZ").to_string());
+        let gaps = without_formula(&self.gaps.join(" "));
 
         for (by, row) in rows {
             let texts =
-                [by, row.value.as_deref().unwrap_or_default(), &row.receiver, &row.integration].map(cell).join(",");
-            let Row {
-                firing,
-                at_night,
-                repeats,
-                resolved,
-                failed_attempts,
-                undelivered,
-                firings,
-                short_firings,
-                flapping,
-                acknowledged,
-                ..
-            } = row;
-            let wait = row.seconds_to_acknowledge.map(|seconds| seconds.to_string()).unwrap_or_default();
+                [by, row.value.as_deref().unwrap_or_default(), &row.receiver, &row.integration].map(without_formula);
+            let sent = (row.firing, row.at_night, row.repeats, row.resolved, row.failed_attempts, row.undelivered);
+            let firings = (row.firings, row.short_firings, row.flapping, row.acknowledged, row.seconds_to_acknowledge);
 
-            out +=
-                &format!("{texts},{firing},{at_night},{repeats},{resolved},{failed_attempts},{undelivered},{firings},");
-            out += &format!(
-                "{short_firings},{flapping},{acknowledged},{wait},{from},{until},{},{}\r\n",
-                cell(&self.gaps.join(" ")),
-                row.never_delivered
-            );
+            // Writing texts and numbers to a Vec cannot fail.
+            let _ = writer.serialize((texts, sent, firings, &period, &gaps, row.never_delivered));
         }
 
-        out
+        String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
     }
 }
 
-/// Quotes `text` as a CSV cell, with an apostrophe in front if it begins like a formula. A spreadsheet would otherwise
-/// evaluate the cell, even though it is quoted.
-fn cell(text: &str) -> String {
+/// Returns `text` with an apostrophe in front if it begins like a formula. A spreadsheet would otherwise evaluate the
+/// cell, even though it is quoted.
+fn without_formula(text: &str) -> String {
     let is_formula = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
         || text.starts_with(['\t', '\r', '\n']);
-    format!("\"{}{}\"", if is_formula { "'" } else { "" }, text.replace('"', "\"\""))
+    if is_formula { format!("'{text}") } else { text.to_owned() }
 }

@@ -196,6 +196,10 @@ fn a_history_over_its_memory_limit_drops_the_oldest_events_and_reports_a_gap() {
 fn a_label_value_that_looks_like_a_formula_is_escaped_in_csv() {
     let csv = report(&history(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
     assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");
+
+    // The reader fails if a row has another number of cells than the head.
+    let rows: Vec<_> = csv::Reader::from_reader(csv.as_bytes()).into_records().map(Result::unwrap).collect();
+    assert_eq!(&rows[1][1], "'=cmd|\"x\",\n");
 }
 
 fn given_up(node: &str, minute: i64, start: i64, end: i64) -> Decision {
