@@ -6,20 +6,21 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
+use http::{Method, Request, StatusCode, header};
+use http_body_util::BodyExt as _;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    time::timeout,
-};
+use tokio::{net::TcpStream, time::timeout};
 
 /// The timeout of a request. Without it, a node that the user has paused would keep the others from getting alerts.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the number of cluster members that the node at `port` sees, or `None` if it is not ready or does not answer.
 pub(super) async fn members(port: u16) -> Option<usize> {
-    let body = request(port, "GET", "/api/v2/status", "").await.ok()?;
-    let status: Value = serde_json::from_str(&body).ok()?;
+    let body = timeout(TIMEOUT, request(port, Method::GET, "/api/v2/status", String::new())).await.ok()?.ok()?;
+    let status: Value = serde_json::from_slice(&body).ok()?;
     let cluster = status.get("cluster")?;
     if cluster.get("status")?.as_str()? != "ready" {
         return None;
@@ -29,31 +30,23 @@ pub(super) async fn members(port: u16) -> Option<usize> {
 }
 
 pub(super) async fn post(port: u16, path: &str, body: &Value) -> io::Result<()> {
-    request(port, "POST", path, &body.to_string()).await.map(drop)
+    timeout(TIMEOUT, request(port, Method::POST, path, body.to_string())).await?.map(drop)
 }
 
-/// Sends a request to the node at `port`, and returns the response's body. Any status but 200 is an error.
-async fn request(port: u16, method: &str, path: &str, body: &str) -> io::Result<String> {
-    let answer = timeout(TIMEOUT, exchange(port, method, path, body)).await??;
+/// Sends a request to the node at `port` on a new connection, and returns the response's body. Any status but 200 is an
+/// error.
+async fn request(port: u16, method: Method, path: &str, body: String) -> io::Result<Bytes> {
+    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let stream = TokioIo::new(TcpStream::connect(address).await?);
+    let (mut sender, connection) = http1::handshake(stream).await.map_err(io::Error::other)?;
+    tokio::spawn(connection);
 
-    match answer.split_once("\r\n\r\n") {
-        Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_owned()),
-        _ => Err(io::Error::other(answer.lines().next().unwrap_or("no answer"))),
+    let head = Request::builder().method(method).uri(path).header(header::HOST, address.to_string());
+    let request = head.header(header::CONTENT_TYPE, "application/json").body(body).map_err(io::Error::other)?;
+    let response = sender.send_request(request).await.map_err(io::Error::other)?;
+    if response.status() != StatusCode::OK {
+        return Err(io::Error::other(response.status().to_string()));
     }
-}
 
-/// Sends one request on a new connection, and returns the whole response, including its headers.
-async fn exchange(port: u16, method: &str, path: &str, body: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
-    let head = format!(
-        "{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\
-         Connection: close\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(head.as_bytes()).await?;
-    stream.write_all(body.as_bytes()).await?;
-
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    Ok(answer)
+    Ok(response.into_body().collect().await.map_err(io::Error::other)?.to_bytes())
 }

@@ -2,16 +2,16 @@
 
 use std::{fmt, io, net::Ipv4Addr};
 
+use http::{Request, Response};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::{
-    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    net::{TcpListener, TcpStream},
-    sync::mpsc,
-};
+use tokio::{net::TcpListener, sync::mpsc};
 
 use super::error::{DemoError, failed};
 
-const BODY_BYTES_MAX: u64 = 1 << 20;
+const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// A notification that the receiver got.
 pub(super) struct Received {
@@ -35,45 +35,20 @@ pub(super) async fn start() -> Result<(mpsc::Receiver<Received>, u16), DemoError
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let sender = sender.clone();
-            tokio::spawn(async move {
-                // Errors are ignored, since a node that is killed may leave an incomplete request.
-                let _ = serve(stream, sender).await;
-            });
+            let service = service_fn(move |request| answer(request, sender.clone()));
+            // Errors are ignored, since a node that is killed may leave an incomplete request.
+            tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service));
         }
     });
     Ok((received, port))
 }
 
-async fn serve(stream: TcpStream, received: mpsc::Sender<Received>) -> io::Result<()> {
-    let mut stream = BufReader::new(stream);
-    while let Some(length) = read_head(&mut stream).await? {
-        let mut body = Vec::new();
-        (&mut stream).take(length).read_to_end(&mut body).await?;
-        if let Some(message) = read(&body) {
-            let _ = received.send(message).await;
-        }
-        stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").await?;
+async fn answer(request: Request<Incoming>, received: mpsc::Sender<Received>) -> io::Result<Response<String>> {
+    let body = Limited::new(request.into_body(), BODY_BYTES_MAX).collect().await.map_err(io::Error::other)?;
+    if let Some(message) = read(&body.to_bytes()) {
+        let _ = received.send(message).await;
     }
-    Ok(())
-}
-
-/// Reads the headers of a request, and returns the length of its body. Returns `None` if the connection was closed.
-async fn read_head(stream: &mut BufReader<TcpStream>) -> io::Result<Option<u64>> {
-    let mut length = 0;
-    loop {
-        let mut line = String::new();
-        if stream.read_line(&mut line).await? == 0 {
-            return Ok(None);
-        }
-
-        let line = line.trim().to_ascii_lowercase();
-        if let Some(value) = line.strip_prefix("content-length:") {
-            length = value.trim().parse().unwrap_or(0).min(BODY_BYTES_MAX);
-        }
-        if line.is_empty() {
-            return Ok(Some(length));
-        }
-    }
+    Ok(Response::default())
 }
 
 fn read(body: &[u8]) -> Option<Received> {
