@@ -6,7 +6,7 @@
 
 mod bounds;
 pub mod firings;
-mod heartbeat;
+pub mod heartbeat;
 mod intern;
 mod labels;
 pub mod matcher;

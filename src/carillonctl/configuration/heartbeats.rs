@@ -3,21 +3,21 @@
 use std::time::Duration;
 
 use crate::{
+    alert::heartbeat,
     config::{Config, Route},
     go::yaml::emit,
 };
 
-/// Words in a name or URL that suggest a heartbeat, an always firing alert such as `Watchdog`. They are written without
-/// punctuation. The last three belong to services that monitor heartbeats.
-const WORDS: [&str; 8] =
-    ["watchdog", "heartbeat", "deadman", "snitch", "alwaysfiring", "healthchecks", "hcping", "nosnch"];
+/// Words in a name or URL that suggest a service that waits for heartbeats. They are written without punctuation.
+const SERVICES: [&str; 5] = ["deadman", "snitch", "healthchecks", "hcping", "nosnch"];
 /// A route that sends one alertname to a webhook is taken for a heartbeat, like that of `Watchdog`, if its
 /// `repeat_interval` is at most this long. The names of the alert and the receiver then do not matter.
 const REPEAT_MAX: Duration = Duration::from_secs(300);
 
+/// Whether `text` contains the name of a heartbeat or of a service for one.
 fn has_word(text: &str) -> bool {
-    let letters = text.to_ascii_lowercase().replace(['-', '_', ' ', '\''], "");
-    WORDS.iter().any(|word| letters.contains(word))
+    let letters: String = heartbeat::letters(text).collect();
+    heartbeat::NAMES.iter().chain(&SERVICES).any(|word| letters.contains(word))
 }
 
 pub fn is_heartbeat_route(config: &Config, route: &Route) -> bool {
