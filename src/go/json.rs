@@ -1,4 +1,4 @@
-//! JSON strings and numbers, byte for byte as Go's `encoding/json` writes them.
+//! JSON strings, numbers, objects and arrays, byte for byte as Go's `encoding/json` writes them.
 //!
 //! Unlike `serde_json`, Go escapes U+2028 and U+2029, and by default `<`, `>` and `&`. It writes `1.0` as `1`.
 
@@ -13,12 +13,19 @@ const HTML_UNSAFE: [char; 5] = ['<', '>', '&', '\u{2028}', '\u{2029}'];
 pub trait Buffer {
     /// Appends `text` unchanged.
     fn put(&mut self, text: &str);
+    /// Returns all that has been appended.
+    fn written(&self) -> &[u8];
 }
 
 impl Buffer for String {
     #[inline]
     fn put(&mut self, text: &str) {
         self.push_str(text);
+    }
+
+    #[inline]
+    fn written(&self) -> &[u8] {
+        self.as_bytes()
     }
 }
 
@@ -27,6 +34,59 @@ impl Buffer for Vec<u8> {
     fn put(&mut self, text: &str) {
         self.extend_from_slice(text.as_bytes());
     }
+
+    #[inline]
+    fn written(&self) -> &[u8] {
+        self
+    }
+}
+
+/// Begins the next field or element of the open object or array: writes a comma, unless it is the first.
+#[inline]
+pub fn separate(out: &mut impl Buffer) {
+    if !matches!(out.written().last(), Some(b'{' | b'[')) {
+        out.put(",");
+    }
+}
+
+/// Begins the field `name` of the open object. `quote` writes a string, as [`push_text`] does.
+#[inline]
+pub fn push_key<B: Buffer>(out: &mut B, name: &str, quote: impl Fn(&mut B, &str)) {
+    separate(out);
+    quote(out, name);
+    out.put(":");
+}
+
+/// Writes an object, and returns the result of `fields`, which begins each field with [`push_key`].
+pub fn push_object<B: Buffer, T>(out: &mut B, fields: impl FnOnce(&mut B) -> T) -> T {
+    out.put("{");
+    let result = fields(out);
+    out.put("}");
+    result
+}
+
+/// Writes an object of strings, in the order of `pairs`. `quote` writes a string.
+pub fn push_pairs<'p, B: Buffer>(
+    out: &mut B,
+    pairs: impl Iterator<Item = (&'p str, &'p str)>,
+    quote: impl Fn(&mut B, &str),
+) {
+    push_object(out, |out| {
+        for (name, value) in pairs {
+            push_key(out, name, &quote);
+            quote(out, value);
+        }
+    });
+}
+
+/// Writes an array. `push` writes each of `items`.
+pub fn push_array<B: Buffer, T>(out: &mut B, items: impl IntoIterator<Item = T>, mut push: impl FnMut(&mut B, T)) {
+    out.put("[");
+    for item in items {
+        separate(out);
+        push(out, item);
+    }
+    out.put("]");
 }
 
 /// Writes a JSON string with Go's default escapes.

@@ -1,10 +1,7 @@
 //! Serialises template values as Go's JSON encoder does: compact, with sorted keys, and safe inside HTML.
 
 use super::engine::{format::Out, value::Value};
-use crate::{
-    alert::Labels,
-    go::{self, json::push_text},
-};
+use crate::go::{self, json::push_text};
 
 /// Serialises `value` for `toJson`. Fails if the JSON is longer than `max` bytes.
 pub fn to_json(value: &Value, max: usize) -> Result<String, String> {
@@ -43,10 +40,8 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
         Value::Zone(_) => out.push_str("{}"),
         Value::List(list) => {
             out.push('[');
-            for (i, item) in list.items.iter().enumerate() {
-                if i > 0 {
-                    out.push(',');
-                }
+            for item in &list.items {
+                go::json::separate(out);
                 write(out, item)?;
             }
             out.push(']');
@@ -55,7 +50,7 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
             let entries = map.entries.iter().map(|(key, value)| (&**key, value));
             return write_object(out, entries);
         }
-        Value::Kv(labels) => push_labels(out, labels),
+        Value::Kv(labels) => go::json::push_pairs(out, labels.iter(), push_text),
         Value::Pair(name, text) => {
             let fields = [("Name", Value::Text(name.clone())), ("Value", Value::Text(text.clone()))];
             return write_object(out, fields.iter().map(|(key, value)| (*key, value)));
@@ -85,34 +80,21 @@ fn write(out: &mut Out, value: &Value) -> Result<(), String> {
 }
 
 fn write_object<'a>(out: &mut Out, entries: impl Iterator<Item = (&'a str, &'a Value)>) -> Result<(), String> {
-    out.push('{');
-    for (i, (key, value)) in entries.enumerate() {
-        if i > 0 {
-            out.push(',');
+    go::json::push_object(out, |out| {
+        for (key, value) in entries {
+            go::json::push_key(out, key, push_text);
+            write(out, value)?;
         }
-        push_text(out, key);
-        out.push(':');
-        write(out, value)?;
-    }
-    out.push('}');
-    Ok(())
-}
-
-fn push_labels(out: &mut Out, labels: &Labels) {
-    out.push('{');
-    for (i, (name, value)) in labels.iter().enumerate() {
-        if i > 0 {
-            out.push(',');
-        }
-        push_text(out, name);
-        out.push(':');
-        push_text(out, value);
-    }
-    out.push('}');
+        Ok(())
+    })
 }
 
 impl go::json::Buffer for Out {
     fn put(&mut self, text: &str) {
         self.push_str(text);
+    }
+
+    fn written(&self) -> &[u8] {
+        self.text.as_bytes()
     }
 }

@@ -4,7 +4,10 @@ use std::{fmt, io::Write as _, time::Duration};
 
 use prost::encoding::{WireType, encode_key, encode_varint};
 
-use crate::base::clock::Time;
+use crate::{
+    base::clock::Time,
+    go::json::{Buffer, push_array, push_key, push_object, push_pairs},
+};
 
 /// A protobuf field's number, and its name in JSON.
 pub type Field = (u32, &'static str);
@@ -31,20 +34,23 @@ pub trait Encoder: Sized {
 /// An encoder for protobuf's JSON mapping. It writes a message on one line.
 pub struct Json(Vec<u8>);
 
-impl Json {
-    fn separate(&mut self) {
-        if !matches!(self.0.last(), Some(b'{' | b'[')) {
-            self.0.push(b',');
-        }
+impl Buffer for Json {
+    fn put(&mut self, text: &str) {
+        self.0.put(text);
     }
 
+    fn written(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Json {
     fn key(&mut self, name: &str) -> &mut Self {
-        self.separate();
-        self.quoted(name);
-        self.0.push(b':');
+        push_key(self, name, Json::quoted);
         self
     }
 
+    /// Writes a string. Unlike Go's `encoding/json`, protobuf's mapping escapes only what JSON requires.
     fn quoted(&mut self, text: &str) {
         // Writing to a Vec cannot fail.
         let _ = serde_json::to_writer(&mut self.0, text);
@@ -55,53 +61,34 @@ impl Json {
         let _ = self.0.write_fmt(text);
     }
 
-    fn object(&mut self, fields: impl FnOnce(&mut Self)) {
-        self.0.push(b'{');
-        fields(self);
-        self.0.push(b'}');
-    }
-
     fn array<T>(&mut self, name: &str, items: impl IntoIterator<Item = T>, write: impl Fn(&mut Self, T)) {
         let mut items = items.into_iter().peekable();
-        if items.peek().is_none() {
-            return;
+        if items.peek().is_some() {
+            push_array(self.key(name), items, write);
         }
-
-        self.key(name).0.push(b'[');
-        for item in items {
-            self.separate();
-            write(self, item);
-        }
-        self.0.push(b']');
     }
 }
 
 impl Encoder for Json {
     fn encode(fields: impl FnOnce(&mut Self)) -> Vec<u8> {
         let mut json = Json(Vec::with_capacity(512));
-        json.object(fields);
+        push_object(&mut json, fields);
         json.0
     }
 
     fn message(&mut self, (_, name): Field, fields: impl FnOnce(&mut Self)) {
-        self.key(name).object(fields);
+        push_object(self.key(name), fields);
     }
 
     fn messages<T>(&mut self, (_, name): Field, items: impl IntoIterator<Item = T>, fields: impl Fn(&mut Self, T)) {
-        self.array(name, items, |out, item| out.object(|out| fields(out, item)));
+        self.array(name, items, |out, item| push_object(out, |out| fields(out, item)));
     }
 
-    fn map<'a>(&mut self, field: Field, entries: impl Iterator<Item = (&'a str, &'a str)>) {
+    fn map<'a>(&mut self, (_, name): Field, entries: impl Iterator<Item = (&'a str, &'a str)>) {
         let mut entries = entries.peekable();
-        if entries.peek().is_none() {
-            return;
+        if entries.peek().is_some() {
+            push_pairs(self.key(name), entries, Json::quoted);
         }
-
-        self.message(field, |out| {
-            for (key, value) in entries {
-                out.key(key).quoted(value);
-            }
-        });
     }
 
     fn string(&mut self, (_, name): Field, value: &str) {

@@ -16,7 +16,10 @@
 
 use std::fmt::Write as _;
 
-use crate::{alert::Labels, go::yaml::Payload};
+use crate::{
+    alert::Labels,
+    go::{json, yaml::Payload},
+};
 
 pub use crate::go::json::{is_plain, push_embedded, push_float, push_inner, push_text};
 
@@ -24,14 +27,14 @@ pub use crate::go::json::{is_plain, push_embedded, push_float, push_inner, push_
 #[must_use]
 pub fn object(out: &mut String) -> Object<'_> {
     out.push('{');
-    Object { out, first: true }
+    Object { out }
 }
 
 /// Writes `[` to `out`, and returns a writer for the elements of that JSON array.
 #[must_use]
 pub fn array(out: &mut String) -> Array<'_> {
     out.push('[');
-    Array { out, first: true }
+    Array { out }
 }
 
 /// Returns a request body with the output of `write`, followed by the newline that Go's encoder appends.
@@ -55,15 +58,12 @@ pub fn try_body<E>(capacity: usize, write: impl FnOnce(&mut String) -> Result<()
 /// A writer for the fields of one JSON object. To write a value for whose type it has no method, use [`Object::key`].
 pub struct Object<'a> {
     out: &'a mut String,
-    first: bool,
 }
 
 impl Object<'_> {
     /// Writes the key `name`, and returns the buffer. The caller must then write exactly one value to it.
     pub fn key(&mut self, name: &str) -> &mut String {
-        self.out.push_str(if std::mem::replace(&mut self.first, false) { "\"" } else { ",\"" });
-        push_inner(self.out, name);
-        self.out.push_str("\":");
+        json::push_key(self.out, name, push_text);
         self.out
     }
 
@@ -117,13 +117,12 @@ impl Drop for Object<'_> {
 /// A JSON array that is being written.
 pub struct Array<'a> {
     out: &'a mut String,
-    first: bool,
 }
 
 impl Array<'_> {
     /// Starts the next element, and returns the buffer. The caller must then write exactly one value to it.
     pub fn element(&mut self) -> &mut String {
-        separate(self.out, &mut self.first);
+        json::separate(self.out);
         self.out
     }
 
@@ -145,18 +144,9 @@ impl Drop for Array<'_> {
     }
 }
 
-fn separate(out: &mut String, first: &mut bool) {
-    if !std::mem::replace(first, false) {
-        out.push(',');
-    }
-}
-
 /// Writes `pairs` to `out` as a JSON object of strings, in the given order.
 pub fn push_pairs<'p>(out: &mut String, pairs: impl Iterator<Item = (&'p str, &'p str)>) {
-    let mut object = object(out);
-    for (name, value) in pairs {
-        object.text(name, value);
-    }
+    json::push_pairs(out, pairs, push_text);
 }
 
 /// Writes `value` to `out` as JSON. The keys of maps are sorted, and the last entry of a repeated key wins.

@@ -5,46 +5,14 @@
 
 use chrono::{Datelike as _, Timelike as _};
 
-pub(super) use crate::go::json::{push_text as push_html_safe, push_text_keeping_html as push_string};
+pub(super) use crate::go::json::{
+    push_array, push_pairs, push_text as push_html_safe, push_text_keeping_html as push_string,
+};
 use crate::{alert::Labels, base::clock::Time};
 
 /// Writes a label set as a JSON object. The function `push` quotes and escapes each string.
-pub(super) fn push_labels(out: &mut Vec<u8>, labels: &Labels, push: fn(&mut Vec<u8>, &str)) {
-    push_object(out, labels.iter(), push);
-}
-
-/// Writes an object of strings, in the order of `pairs`.
-pub(super) fn push_object<'a>(
-    out: &mut Vec<u8>,
-    pairs: impl Iterator<Item = (&'a str, &'a str)>,
-    push: fn(&mut Vec<u8>, &str),
-) {
-    out.push(b'{');
-    for (index, (name, value)) in pairs.enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        push(out, name);
-        out.push(b':');
-        push(out, value);
-    }
-    out.push(b'}');
-}
-
-/// Writes an array; `push` writes the items.
-pub(super) fn push_array<T>(
-    out: &mut Vec<u8>,
-    items: impl IntoIterator<Item = T>,
-    mut push: impl FnMut(&mut Vec<u8>, T),
-) {
-    out.push(b'[');
-    for (index, item) in items.into_iter().enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        push(out, item);
-    }
-    out.push(b']');
+pub(super) fn push_labels(out: &mut Vec<u8>, labels: &Labels, push: impl Fn(&mut Vec<u8>, &str)) {
+    push_pairs(out, labels.iter(), push);
 }
 
 /// Writes `time` as a JSON string in UTC, truncated to milliseconds.

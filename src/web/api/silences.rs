@@ -11,7 +11,7 @@ use super::{
     },
     body_text,
     filter::{BadParameter, matchers},
-    json::{push_array, push_html_safe, push_object, push_string, push_time},
+    json::{push_array, push_html_safe, push_pairs, push_string, push_time},
     list::list,
     query::Query,
 };
@@ -124,7 +124,7 @@ fn push_silence(out: &mut Vec<u8>, silence: &Silence, state: State) -> bool {
     }
     if !silence.annotations.is_empty() {
         out.extend_from_slice(b",\"annotations\":");
-        push_object(out, silence.annotations.iter().map(|(name, value)| (&**name, &**value)), push_html_safe);
+        push_pairs(out, silence.annotations.iter().map(|(name, value)| (&**name, &**value)), push_html_safe);
     }
 
     out.extend_from_slice(b",\"comment\":");

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::{
     Handles,
     answer::{Answer, Body, json_body},
-    json::{push_array, push_object, push_string, push_time},
+    json::{push_array, push_pairs, push_string, push_time},
 };
 use crate::{
     base::{clock::Time, metrics::BuildInfo},
@@ -249,7 +249,7 @@ fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
         ("version", build.version),
     ];
     out.extend_from_slice(b",\"versionInfo\":");
-    push_object(&mut out, version_info.into_iter(), push_string);
+    push_pairs(&mut out, version_info.into_iter(), push_string);
     out.extend_from_slice(b"}\n");
     out
 }
