@@ -86,7 +86,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/rehearsing/test", "file timeline results junit judge"),
     ("carillonctl/past", "period near_matches why report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
-    ("carillonctl/alert", "differing overview muted"),
+    ("carillonctl/alert", "overview muted"),
     ("carillonctl/help", "tree examples page suggest"),
     ("carillonctl/silence", "query matched slips add update import"),
     ("carillonctl/doctor", "answers examine coverage show"),

@@ -5,12 +5,14 @@
 //! passes. A *record* is a copy of an alert that comes from a peer or from the disk.
 
 mod bounds;
+pub mod distinct;
 pub mod firings;
 pub mod heartbeat;
 mod intern;
 mod labels;
 pub mod matcher;
 mod merge;
+pub mod naming;
 pub mod own;
 mod phase;
 mod post;

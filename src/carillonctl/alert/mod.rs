@@ -1,7 +1,6 @@
 //! `alert query` and `alert add`. A query prints amtool's tables for scripts, and the more readable `overview` on a
 //! terminal.
 
-mod differing;
 mod muted;
 mod overview;
 

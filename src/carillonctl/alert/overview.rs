@@ -4,12 +4,17 @@
 
 use std::time::Duration;
 
-use super::differing::{self, Differences, Label};
 use crate::{
-    alert::severity::Level,
+    alert::{
+        Labels,
+        distinct::Distinguisher,
+        naming::{affected, identifying, is_technical},
+        severity::Level,
+    },
     base::clock::Time,
     carillonctl::{
         model::{Alert, AlertStatus},
+        parse,
         terminal::{Paint, cut, escaped, width},
     },
     go::text::{format_prometheus_duration, quote},
@@ -21,6 +26,11 @@ const INDENT: usize = 4;
 /// The minimum width of a labels column that has to wrap. A narrower column would need a line for each label.
 const LABELS_WIDTH_MIN: usize = 45;
 const SUMMARY_WIDTH_MIN: usize = 24;
+/// The maximum number of alerts with the same `alertname` that a row is compared with. The time grows with this number.
+const NAMESAKES_MAX: usize = 1000;
+
+/// A label's name and value.
+type Label<'a> = (&'a str, &'a str);
 
 /// What the list of alerts needs for its layout: the terminal's width, the colours, and how to show start times.
 pub struct View<'v> {
@@ -54,8 +64,10 @@ pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
     }
     alerts.sort_by_cached_key(|&alert| (Level::of(alert.label("severity")), alert.label("alertname")));
 
-    let differences = Differences::among(&alerts);
-    let rows: Vec<Row> = alerts.iter().map(|alert| Row::of(alert, &differences.of(alert), view)).collect();
+    let labels: Vec<Labels> = alerts.iter().map(|alert| parse::labels(&alert.labels)).collect();
+    let shared = shared(&labels);
+    let chosen = of_rows(&labels, &shared);
+    let rows: Vec<Row> = alerts.iter().zip(&chosen).map(|(alert, chosen)| Row::of(alert, chosen, view)).collect();
     let mut head = Row::head(view);
     let widths = Widths::of(&head, &rows, view.columns);
     if widths.labels.is_none() {
@@ -65,12 +77,41 @@ pub fn text(mut alerts: Vec<&Alert>, view: &View<'_>) -> String {
     let mut lines: Vec<String> = head.lines(&widths, view).iter().map(|line| view.paint.strong(line)).collect();
     lines.extend(rows.iter().flat_map(|row| row.lines(&widths, view)));
 
-    let shared = differences.shared();
-    let is_whole = |(alert, row): (&&Alert, &Row)| differing::labels(alert).count() == row.labels.len() + shared.len();
-    let shows_all = alerts.iter().zip(&rows).all(is_whole);
+    let shows_all =
+        labels.iter().zip(&chosen).all(|(all, chosen)| identifying(all).len() == chosen.len() + shared.len());
     lines.extend(foot(&shared, shows_all, view.columns));
 
     lines.join("\n") + "\n"
+}
+
+/// Returns the labels that all of several `alerts` have, except those with a column of their own.
+fn shared(alerts: &[Labels]) -> Vec<Label<'_>> {
+    let [first, _, ..] = alerts else { return Vec::new() };
+    let mut pairs = identifying(first);
+    pairs.retain(|(name, value)| alerts.iter().all(|alert| alert.get(name) == Some(*value)));
+    pairs
+}
+
+/// Returns the labels for the row of each of `alerts`, without the `shared` ones. An alert alone gets all its labels.
+fn of_rows<'l>(alerts: &'l [Labels], shared: &[Label<'l>]) -> Vec<Vec<Label<'l>>> {
+    if let [only] = alerts {
+        return vec![identifying(only)];
+    }
+
+    let names = Distinguisher::comparing(&Vec::from_iter(alerts), NAMESAKES_MAX);
+    let of_row = |alert: &'l Labels| {
+        let mut row = names.labels_of(alert);
+        // Without a known object, such as a pod or a host, any label may say what the alert is about.
+        if affected(alert).is_empty() {
+            row = identifying(alert)
+                .into_iter()
+                .filter(|label| row.contains(label) || !is_technical(alert, *label))
+                .collect();
+        }
+        row.retain(|label| !shared.contains(label));
+        row
+    };
+    alerts.iter().map(of_row).collect()
 }
 
 /// Returns the footer of the list of alerts. It lists `shared`, the labels that all alerts have. If `shows_all` is
@@ -243,6 +284,8 @@ fn age(age: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use serde_json::{Value, json};
 
     use super::*;
@@ -300,7 +343,7 @@ All have: env=prod
     }
 
     #[test]
-    fn at_any_width_the_sample_fits_and_no_label_that_differs_is_lost() {
+    fn at_any_width_the_sample_fits_and_names_the_affected_objects() {
         let sample = include_str!("../../../tests/samples/kube-prometheus-stack.json");
         let alerts: Vec<Alert> = serde_json::from_str::<Vec<Value>>(sample).unwrap().into_iter().map(posted).collect();
 
@@ -308,20 +351,28 @@ All have: env=prod
             let text = shown(&alerts, columns);
             assert!(columns < 60 || text.lines().all(|line| width(line) <= columns), "{columns}\n{text}");
 
-            for alert in &alerts {
-                let namesakes = || alerts.iter().filter(|other| other.label("alertname") == alert.label("alertname"));
-                let differs = |(name, value): &Label<'_>| namesakes().any(|other| other.label(name) != *value);
-                for label in differing::labels(alert).filter(differs) {
-                    assert!(text.contains(&label_text(&label)), "{label:?}\n{text}");
-                }
-            }
-
             // Each of these alerts is the only one with its alertname.
             for label in ["statefulset=postgres", "node=worker-4", "pod=postgres-2", "team=payments"] {
                 assert!(text.contains(label), "{label}\n{text}");
             }
             assert!(text.ends_with("shows all labels.\n"), "{text}");
         }
+    }
+
+    #[test]
+    fn no_two_rows_look_alike() {
+        let pods = (0..100).flat_map(|pod| ["a", "b"].map(|name| format!("alertname=A,pod=p{pod},container={name}")));
+        let sample = include_str!("../../../tests/samples/kube-prometheus-stack.json");
+        let mut alerts: Vec<Alert> =
+            serde_json::from_str::<Vec<Value>>(sample).unwrap().into_iter().map(posted).collect();
+        alerts.extend(pods.map(|labels| alert(&labels, "")));
+        for alert in &mut alerts {
+            alert.annotations.clear();
+        }
+
+        let text = shown(&alerts, 1000);
+        let rows: BTreeSet<&str> = text.lines().skip(1).take_while(|line| !line.is_empty()).collect();
+        assert_eq!(rows.len(), alerts.len(), "{text}");
     }
 
     #[test]
