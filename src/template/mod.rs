@@ -166,8 +166,13 @@ impl Templates {
     /// default values of receiver settings have this form.
     #[must_use]
     pub fn is_default(&self, source: &str) -> bool {
-        let name = source.strip_prefix("{{ template \"").and_then(|rest| rest.strip_suffix("\" . }}"));
-        name.is_some_and(|name| self.set.is_shipped(name))
+        only_call(source).is_some_and(|name| self.set.is_shipped(name))
+    }
+
+    /// Like [`Templates::is_default`], but the user has not redefined any template that the built-in one calls, either.
+    #[must_use]
+    pub fn is_wholly_default(&self, source: &str) -> bool {
+        only_call(source).is_some_and(|name| self.set.is_wholly_shipped(name))
     }
 
     /// Whether the template string `source` can call a user-defined template that reads the alerts. Its output may then
@@ -229,6 +234,11 @@ impl Templates {
     fn lock(&self) -> parking_lot::MutexGuard<'_, Parsed> {
         self.parsed.lock()
     }
+}
+
+/// Returns the name of the template that `source` calls, if it consists of nothing but that call.
+fn only_call(source: &str) -> Option<&str> {
+    source.strip_prefix("{{ template \"")?.strip_suffix("\" . }}")
 }
 
 /// Checks that the template `source` parses and calls only Go's built-in functions. A webhook's URL must pass this

@@ -17,6 +17,7 @@ use super::{
         exec::{self, RouteLabels},
         html, limits,
         parse::{self, Trees},
+        reach,
     },
     functions,
 };
@@ -84,6 +85,14 @@ impl Set {
 
     pub fn is_shipped(&self, name: &str) -> bool {
         self.shipped.contains(name)
+    }
+
+    /// Whether `name` and all templates that it calls are built-in ones that the user has not redefined. The recursion
+    /// ends, because no built-in template calls itself.
+    pub fn is_wholly_shipped(&self, name: &str) -> bool {
+        let calls_only_shipped =
+            |tree: &Arc<Tree>| reach::called(&tree.root).iter().all(|called| self.is_wholly_shipped(called));
+        self.is_shipped(name) && self.get(name).is_some_and(calls_only_shipped)
     }
 
     fn get(&self, name: &str) -> Option<&Arc<Tree>> {

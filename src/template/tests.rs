@@ -628,3 +628,19 @@ fn a_custom_list_is_detected_by_its_definition_and_not_by_its_name() {
     assert!(has_custom_list("__subject", list, &call("slack.default.title")), "through a shipped one");
     assert!(!has_custom_list("__subject", "ALARM", &call("slack.default.title")));
 }
+
+#[test]
+fn a_default_is_not_whole_once_the_user_redefines_a_template_that_it_calls() {
+    let is_whole = |redefined: &str, name: &str| {
+        let file = format!("{{{{ define `{redefined}` }}}}mine{{{{ end }}}}");
+        Templates::from_texts([("own.tmpl", &*file)])
+            .unwrap()
+            .is_wholly_default(&format!("{{{{ template \"{name}\" . }}}}"))
+    };
+
+    assert!(!is_whole("slack.default.title", "slack.default.title"));
+    assert!(!is_whole("__subject", "slack.default.fallback"), "two calls away");
+    assert!(!is_whole("__text_alert_list", "discord.default.message"), "inside a branch");
+    assert!(is_whole("__subject", "discord.default.message"));
+    assert!(is_whole("team.title", "slack.default.title"));
+}

@@ -27,6 +27,7 @@ mod lives;
 mod manual;
 mod migration;
 mod on_call;
+mod own_templates;
 mod prometheus;
 mod refusals;
 mod responsive;

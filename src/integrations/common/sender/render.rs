@@ -192,10 +192,10 @@ impl Render<'_> {
         self.data.get_or_init(|| self.notification.template_data())
     }
 
-    /// Returns the data with which to render the template `source`. Mentions and links in labels are escaped only for
-    /// the default templates, because users' own templates may rely on them.
+    /// Returns the data with which to render the template `source`. Mentions and links in labels are escaped only if
+    /// no template of the user's takes part, because those may rely on them.
     pub(super) fn data_for(&self, source: &str, is_html: bool) -> &Data {
-        if is_html || !self.rules.escapes_markup || !self.templates.is_default(source) {
+        if is_html || !self.rules.escapes_markup || !self.templates.is_wholly_default(source) {
             return self.data();
         }
 
