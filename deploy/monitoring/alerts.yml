@@ -1,6 +1,7 @@
 # Rules for Prometheus about Carillon itself. Those that Alertmanager's own mixin has work as well: the names are kept.
 # `job` is whatever the scrape configuration calls the nodes; all of one job are taken as one cluster.
 # kube-prometheus scrapes the sidecar `config-reloader` under that job too, so the rules on `up` and `process_*` leave it out.
+# With --enable-feature=receiver-name-in-metrics, the rules on notifications name the receiver in the label `receiver_name`.
 # A window is much shorter than its rule's `for`, so that a short episode cannot fire a rule after it is over. Rules without `for`
 # report a loss at once. The annotation `manual` names the section that says what to do.
 groups:
@@ -60,28 +61,28 @@ groups:
       # A refused notification is tried again only at the next flush, by default after 5 minutes.
       - alert: CarillonNotificationsFail
         expr: |
-          sum by (job, instance, integration) (rate(alertmanager_notification_requests_failed_total[6m]))
-            > 0.1 * sum by (job, instance, integration) (rate(alertmanager_notification_requests_total[6m]))
-          or sum by (job, instance, integration) (rate(alertmanager_notifications_failed_total[6m]))
-            > 0.01 * sum by (job, instance, integration) (rate(alertmanager_notifications_total[6m]))
+          sum by (job, instance, integration, receiver_name) (rate(alertmanager_notification_requests_failed_total[6m]))
+            > 0.1 * sum by (job, instance, integration, receiver_name) (rate(alertmanager_notification_requests_total[6m]))
+          or sum by (job, instance, integration, receiver_name) (rate(alertmanager_notifications_failed_total[6m]))
+            > 0.01 * sum by (job, instance, integration, receiver_name) (rate(alertmanager_notifications_total[6m]))
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.integration }} fails on {{ $labels.instance }}"
+          summary: "{{ $labels.integration }}{{ with $labels.receiver_name }} of {{ . }}{{ end }} fails on {{ $labels.instance }}"
           description: "Over a tenth of the attempts to deliver by {{ $labels.integration }} fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails."
           manual: docs/troubleshooting.md#an-alert-did-not-notify
 
       # The counters find many short alerts that all fail. The gauge finds one notification, however rarely it is tried.
       - alert: CarillonNothingDelivered
         expr: |
-          sum by (job, integration) (increase(alertmanager_notification_requests_total[6m])) > 0
-            and sum by (job, integration) (increase(alertmanager_notification_requests_failed_total[6m]))
-              >= sum by (job, integration) (increase(alertmanager_notification_requests_total[6m]))
-          or max by (job, integration) (max_over_time(alertmanager_notification_failing_seconds[2m])) > 60
+          sum by (job, integration, receiver_name) (increase(alertmanager_notification_requests_total[6m])) > 0
+            and sum by (job, integration, receiver_name) (increase(alertmanager_notification_requests_failed_total[6m]))
+              >= sum by (job, integration, receiver_name) (increase(alertmanager_notification_requests_total[6m]))
+          or max by (job, integration, receiver_name) (max_over_time(alertmanager_notification_failing_seconds[2m])) > 60
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "Nothing is delivered by {{ $labels.integration }}"
+          summary: "Nothing is delivered by {{ $labels.integration }}{{ with $labels.receiver_name }} of {{ . }}{{ end }}"
           description: "For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error."
           manual: docs/troubleshooting.md#an-alert-did-not-notify
 
@@ -103,10 +104,10 @@ groups:
           manual: docs/troubleshooting.md#an-incident-stays-open
 
       - alert: CarillonNotificationsDegraded
-        expr: sum by (job, integration, reason) (increase(alertmanager_notifications_degraded_total[1h])) > 0
+        expr: sum by (job, integration, receiver_name, reason) (increase(alertmanager_notifications_degraded_total[1h])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.integration }} does not deliver as configured ({{ $labels.reason }})"
+          summary: "{{ $labels.integration }}{{ with $labels.receiver_name }} of {{ . }}{{ end }} does not deliver as configured ({{ $labels.reason }})"
           description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. update: the text of an incident was not updated. The log has the details."
           manual: docs/troubleshooting.md#an-alert-did-not-notify
 

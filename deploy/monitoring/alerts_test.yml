@@ -76,6 +76,47 @@ tests:
               description: Over a tenth of the attempts to deliver by email fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails.
               manual: docs/troubleshooting.md#an-alert-did-not-notify
 
+  - name: with receivers' names in the metrics, only the receiver that fails is reported, by its name
+    interval: 1m
+    input_series:
+      - series: 'alertmanager_notification_requests_total{job="am",instance="a",integration="webhook",receiver_name="db-pager"}'
+        values: 0+1x60
+      - series: 'alertmanager_notification_requests_failed_total{job="am",instance="a",integration="webhook",receiver_name="db-pager"}'
+        values: 0+1x60
+      - series: 'alertmanager_notification_failing_seconds{job="am",instance="a",integration="webhook",receiver_name="db-pager"}'
+        values: 0+60x60
+      - series: 'alertmanager_notification_requests_total{job="am",instance="a",integration="webhook",receiver_name="chat"}'
+        values: 0+100x60
+      - series: 'alertmanager_notification_requests_failed_total{job="am",instance="a",integration="webhook",receiver_name="chat"}'
+        values: 0x60
+      - series: 'alertmanager_notifications_degraded_total{job="am",instance="a",integration="webhook",receiver_name="chat",reason="template"}'
+        values: 0+1x60
+    alert_rule_test:
+      - eval_time: 45m
+        alertname: CarillonNothingDelivered
+        exp_alerts:
+          - exp_labels: {severity: critical, job: am, integration: webhook, receiver_name: db-pager}
+            exp_annotations:
+              summary: Nothing is delivered by webhook of db-pager
+              description: For 15 minutes, notifications have failed and no node has delivered them. The Status page names the receiver and the error.
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
+      - eval_time: 45m
+        alertname: CarillonNotificationsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am, instance: a, integration: webhook, receiver_name: db-pager}
+            exp_annotations:
+              summary: webhook of db-pager fails on a
+              description: Over a tenth of the attempts to deliver by webhook fail, or over 1% of the notifications. Undelivered notifications are retried while their alerts fire; the log says why it fails.
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
+      - eval_time: 45m
+        alertname: CarillonNotificationsDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, job: am, integration: webhook, receiver_name: chat, reason: template}
+            exp_annotations:
+              summary: webhook of chat does not deliver as configured (template)
+              description: "recipient: a mail server rejects an address. template: a fallback text was sent. plainer: the service refuses the text. shortened: a mail was too large. update: the text of an incident was not updated. The log has the details."
+              manual: docs/troubleshooting.md#an-alert-did-not-notify
+
   - name: two configurations in one cluster are reported
     interval: 1m
     input_series:
