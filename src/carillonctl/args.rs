@@ -79,7 +79,7 @@ pub enum AlertCommand {
     /// Each argument is a matcher: name=value, name!=value, name=~regex, name!~regex; all must match. If the first
     /// argument is no matcher it is the alertname.
     ///
-    /// On a terminal the list shows the severity and the labels that differ, the worst alerts first. A pipe, or
+    /// On a terminal the list shows the severity and the identifying labels, the worst alerts first. A pipe, or
     /// `-o simple`, gets amtool's table.
     Query(AlertQueryArgs),
     /// Post an alert.

@@ -1,8 +1,7 @@
 //! `why`: explains whether and why an alert was notified, with the content of the web UI's Why page.
 
 use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     io::{self, IsTerminal as _, Write},
 };
 
@@ -14,7 +13,9 @@ use super::{
 };
 use crate::{
     alert::{
-        Labels, label_set,
+        Labels,
+        distinct::Distinguisher,
+        label_set,
         matcher::{MatchOp, Matcher},
     },
     carillonctl::{
@@ -32,8 +33,6 @@ use crate::{
 /// The maximum number of alerts that `why` explains in full. If more alerts match, they are only listed.
 const EXPLAINED_MAX: usize = 3;
 const LISTED_MAX: usize = 20;
-/// The maximum number of labels shown for each alert in a list of matching alerts.
-const LABELS_MAX: usize = 4;
 /// The maximum number of events shown for an alert, unless `-o extended` is given.
 const EVENTS_MAX: usize = 10;
 
@@ -138,14 +137,15 @@ async fn list(
         out.flush()?;
     }
 
-    let all: Vec<&Labels> = alerts.values().collect();
-    let names = distinguishing_names(&all);
     let mut sorted: Vec<(&String, &Labels)> = alerts.iter().collect();
     sorted.sort_by_key(|(_, labels)| *labels);
+    let names = Distinguisher::among(&Vec::from_iter(sorted.iter().map(|(_, labels)| *labels)));
 
     let mut table = Table::default();
     for (fingerprint, labels) in sorted.into_iter().take(LISTED_MAX) {
-        let pairs = names.iter().filter_map(|name| Some(format!("{name}={}", quote(labels.get(name)?))));
+        let alertname = labels.get("alertname").map(|name| ("alertname", name));
+        let pairs = alertname.into_iter().chain(names.labels_with_severity(labels));
+        let pairs = pairs.map(|(name, value)| format!("{name}={}", quote(value)));
         table.open_row(&[fingerprint, &pairs.collect::<Vec<_>>().join(" ")]);
 
         if let Ok(text) = server.fetch_text(&format!("/why/{fingerprint}"), query).await
@@ -160,28 +160,6 @@ async fn list(
 
     print_to_stderr(&table.fitted());
     Ok(())
-}
-
-/// Returns `alertname` and the few label names that best distinguish `alerts`. Of equally good labels, the one with the
-/// shortest values is taken.
-fn distinguishing_names<'a>(alerts: &[&'a Labels]) -> Vec<&'a str> {
-    let candidates: BTreeSet<&str> = alerts.iter().copied().flat_map(Labels::names).collect();
-    let told_apart = |names: &[&str]| {
-        let rows = alerts.iter().map(|alert| names.iter().map(|name| alert.get(name)).collect::<Vec<_>>());
-        rows.collect::<BTreeSet<_>>().len()
-    };
-    let width = |name: &str| alerts.iter().filter_map(|alert| alert.get(name)).map(str::len).max();
-
-    let mut names = vec!["alertname"];
-    while names.len() < LABELS_MAX && told_apart(&names) < alerts.len() {
-        let best = candidates.iter().copied().max_by_key(|name| {
-            let with_it = [names.as_slice(), &[*name]].concat();
-            (told_apart(&with_it), Reverse(width(name)))
-        });
-        let Some(best) = best else { break };
-        names.push(best);
-    }
-    names
 }
 
 /// Fetches the labels of current and past alerts for a "did you mean" hint, after `matchers` have matched nothing. It
