@@ -33,10 +33,7 @@ const FILES: [(&str, &str); 5] = [
     ("routing", "tree mismatches watches plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content between_flushes"),
-    (
-        "delivery",
-        "deferral held_mail attempt state episodes refusals failed_first_attempts queue pending permit wait send",
-    ),
+    ("delivery", "attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
     ("dispatch", "catch_up undelivered flush attempt runner"),
 ];
 

@@ -12,7 +12,7 @@ use crate::{
         metrics::{Metrics, MetricsOptions},
     },
     config::server_flags::Options,
-    integrations::{self, Pacers},
+    integrations::{self, KeptMails, Pacers},
 };
 
 pub(super) struct Env {
@@ -23,6 +23,7 @@ pub(super) struct Env {
     pub correction: Correction,
     pub memory: Memory,
     pub pacers: Pacers,
+    pub kept_mails: KeptMails,
     pub metrics: Arc<Metrics>,
     pub started: Instant,
     pub started_at: Time,
@@ -45,7 +46,9 @@ impl Env {
         let memory = Memory::of(&options, machine.memory);
         metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
 
-        Env { options, machine, clock, correction, memory, pacers: Pacers::default(), metrics, started, started_at }
+        let pacers = Pacers::default();
+        let kept_mails = KeptMails::new(Arc::clone(&metrics));
+        Env { options, machine, clock, correction, memory, pacers, kept_mails, metrics, started, started_at }
     }
 }
 

@@ -179,6 +179,8 @@ impl Node {
             self.maintenance.save().await;
             drained.await;
         }
+
+        self.opened.env.kept_mails.give_up_all();
     }
 
     async fn close(&self) {

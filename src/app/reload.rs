@@ -23,7 +23,7 @@ use crate::{
     config::{self, ConfigError, LoadOptions, Loaded, Receiver, Route, environment::Expansion},
     go::{text::format_go_duration, yaml::emit::Doc},
     history::event_recorder::Events,
-    integrations::{self, BuildContext, BuildError, Pacers},
+    integrations::{self, BuildContext, BuildError, KeptMails, Pacers},
     net::{
         http_client::{ClientOptions, read_secret_now},
         otlp::{self, TraceExport},
@@ -76,6 +76,7 @@ pub(super) struct Planner {
     clock: Clock,
     machine: Machine,
     pacers: Pacers,
+    kept_mails: KeptMails,
     metrics: Arc<Metrics>,
 }
 
@@ -98,6 +99,7 @@ impl Planner {
             clock: clock.clone(),
             machine: machine.clone(),
             pacers: env.pacers.clone(),
+            kept_mails: env.kept_mails.clone(),
             metrics: Arc::clone(metrics),
         }
     }
@@ -133,7 +135,8 @@ impl Planner {
             self.machine.random.clone(),
             &self.metrics,
         );
-        let context = BuildContext { pacers: self.pacers.clone(), ..context };
+        let context =
+            BuildContext { pacers: self.pacers.clone(), kept_mails: Some(self.kept_mails.clone()), ..context };
 
         let used = config.route.used_receivers();
         let mut integrations = HashMap::with_capacity(used.len());

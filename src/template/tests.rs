@@ -58,8 +58,6 @@ fn notification() -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        awaited_recipient: None,
-        cannot_wait: false,
         body_sent: Default::default(),
         memory_budget: usize::MAX,
         degradations: Default::default(),

@@ -34,6 +34,7 @@ pub fn build_sharing(list: &str, pacers: &Pacers) -> Result<Box<dyn Notifier>, B
     let clock = Clock::simulated(time(START));
     let context = BuildContext {
         pacers: pacers.clone(),
+        kept_mails: None,
         templates: Arc::new(Templates::load(&[]).unwrap().with_clock(clock.clone())),
         http: ClientOptions {
             user_agent: "Alertmanager/1.2.3".to_owned(),
@@ -89,8 +90,6 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        awaited_recipient: None,
-        cannot_wait: false,
         body_sent: Default::default(),
         memory_budget: usize::MAX,
         degradations: Default::default(),

@@ -22,11 +22,12 @@ pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
 
 /// The values of the label `limit` in `alertmanager_limit_reached_total`.
-const LIMITS: [&str; 13] = [
+const LIMITS: [&str; 14] = [
     "claims",
     "decision_runs",
     "decision_size",
     "decisions",
+    "kept_mails",
     "live_pages",
     "log",
     "nflog",

@@ -166,7 +166,7 @@ impl Chat {
             remembered.insert(THREAD.to_owned(), ReceiverValue::Text(thread));
             remembered.insert(ROOM.to_owned(), ReceiverValue::Text(destination.room));
         }
-        Ok(Receipt { receiver_data: Some(remembered) })
+        Ok(Receipt::with_data(remembered))
     }
 
     fn compose(&self, notification: &Notification) -> Arc<Part> {

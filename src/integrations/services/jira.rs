@@ -278,7 +278,7 @@ impl Jira {
                 return Ok(Receipt::default());
             }
             let receiver_data = ReceiverData::from([(ISSUE.to_owned(), ReceiverValue::Text(key))]);
-            return Ok(Receipt { receiver_data: Some(receiver_data) });
+            return Ok(Receipt::with_data(receiver_data));
         };
 
         // A plainer form does not update the texts, because it would overwrite texts that Jira has accepted.

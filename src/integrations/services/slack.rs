@@ -360,7 +360,7 @@ impl Slack {
         let continues = keeps_first && !notification.is_new_incident;
         if continues && let Some(first) = FirstMessage::of(&notification.receiver_data) {
             match self.update(render, first).await {
-                Ok(()) => return Ok(Receipt { receiver_data: Some(notification.receiver_data.clone()) }),
+                Ok(()) => return Ok(Receipt::with_data(notification.receiver_data.clone())),
                 Err(Refusal { error, is_first_lost: true, .. }) => {
                     tracing::warn!(integration = "slack", receiver = &*notification.receiver, err = %render.hide(error),
                         "The group's first message is gone, posting a new one");
@@ -380,7 +380,7 @@ impl Slack {
         let mut receiver_data = notification.receiver_data.clone();
         receiver_data.insert(THREAD.to_owned(), ReceiverValue::Text(reply.ts));
         receiver_data.insert(CHANNEL.to_owned(), ReceiverValue::Text(reply.channel));
-        Ok(Receipt { receiver_data: Some(receiver_data) })
+        Ok(Receipt::with_data(receiver_data))
     }
 
     /// Updates the group's previous Slack message or thread so that it no longer shows as firing, after new alerts got

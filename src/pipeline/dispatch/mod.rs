@@ -441,8 +441,8 @@ impl Dispatcher {
         }
     }
 
-    /// Sends the held mails, and then stops flushes and new attempts. Returns when the running attempts have ended;
-    /// those still running after `grace` are abandoned and logged.
+    /// Stops flushes and new attempts. Returns when the running attempts have ended; those still running after
+    /// `grace` are abandoned and logged.
     pub async fn shutdown(&self, grace: Duration) {
         self.0.runner.shutdown(grace).await;
     }

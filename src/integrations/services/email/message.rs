@@ -16,7 +16,7 @@ use super::{
 use crate::{
     base::{clock::Time, random::Random, time_zones},
     integrations::{
-        Degradation, Degradations, Form, Notification,
+        Degradation, Form, Notification,
         common::{
             sender::{ALERTS_URL, FIELD_BYTES_MAX},
             shorten::{Shortener, Syntax},
@@ -37,9 +37,6 @@ pub(super) struct Message {
     pub is_whole: bool,
     /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
-    /// Collects the ways in which the mail was not delivered as configured. Recipients that the server rejects are
-    /// recorded here.
-    pub degradations: Degradations,
 }
 
 /// The reason why a mail cannot be composed. A retry would not help.
@@ -86,7 +83,7 @@ pub(super) fn compose(
 
     let is_whole = parts.iter().all(|part| part.body.is_whole);
     let receiver = Arc::clone(&inputs.notification.receiver);
-    Ok(Message { from, to, text, is_whole, receiver, degradations: inputs.notification.degradations.clone() })
+    Ok(Message { from, to, text, is_whole, receiver })
 }
 
 struct Writer<'a> {

@@ -45,6 +45,7 @@ fn config(api_url: &str, sigv4: SigV4) -> SnsConfig {
 fn context() -> BuildContext {
     BuildContext {
         pacers: Default::default(),
+        kept_mails: None,
         templates: Arc::new(Templates::load(&[]).unwrap()),
         http: support::options(),
         clock: Clock::system(),
@@ -71,8 +72,6 @@ fn notification() -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        awaited_recipient: None,
-        cannot_wait: false,
         body_sent: Default::default(),
         memory_budget: usize::MAX,
         degradations: Default::default(),

@@ -30,7 +30,7 @@ use crate::{
     cluster::sim::SimNet,
     config::server_flags::Options,
     history::decision_log::Reader,
-    integrations::{DeferralCause, DeferredRecipient},
+    integrations::{IsReplaced, Remainder},
     net::http_client::Preparation,
     pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt},
     state::{
@@ -53,12 +53,12 @@ const SERVICE: &str = "am";
 enum Behaviour {
     Take,
     TakeAfter(f64),
+    /// Accepts the message, and leaves a remainder that is to be sent later.
+    TakePart,
     Refuse,
     RefuseAfter(f64),
     RefuseForGood,
     RefuseLogin,
-    /// A mail server defers one of several addresses.
-    DeferOne(DeferralCause),
     /// The node with this index cannot connect, and fails at once.
     ClosedFor(usize),
     /// The number of seconds that each node needs to connect, by the node's index.
@@ -72,6 +72,8 @@ struct Pager {
     behaviour: Mutex<Behaviour>,
     received: Mutex<Vec<String>>,
     attempts: Mutex<usize>,
+    /// For each remainder that was started, whether a later notification has replaced it.
+    remainders: Arc<Mutex<Vec<IsReplaced>>>,
 }
 
 /// The mock integration through which one node sends to the [`Pager`].
@@ -108,10 +110,6 @@ impl Notifier for PagerClient {
             let failure = match behaviour {
                 Behaviour::ClosedFor(node) if node == self.node => Some((Progress::NotSent, true)),
                 Behaviour::Refuse | Behaviour::RefuseAfter(_) => Some((Progress::Refused, true)),
-                Behaviour::DeferOne(cause) if !n.gives_up_on(0) => {
-                    let holds_others = n.awaited_recipient.is_some_and(|awaited| awaited.looks_ahead);
-                    Some((Progress::Deferred(DeferredRecipient { index: 0, cause, holds_others }), true))
-                }
                 Behaviour::RefuseForGood => Some((Progress::Refused, false)),
                 Behaviour::RefuseLogin => Some((Progress::LoginRefused, false)),
                 _ => None,
@@ -130,7 +128,12 @@ impl Notifier for PagerClient {
             }
 
             self.pager.received.lock().unwrap().push(line);
-            Ok(Receipt::default())
+            let started = Arc::clone(&self.pager.remainders);
+            let remainder = Remainder::new(move |is_replaced| started.lock().unwrap().push(is_replaced));
+            Ok(Receipt {
+                receiver_data: None,
+                remainder: matches!(behaviour, Behaviour::TakePart).then_some(remainder),
+            })
         })
     }
 }
@@ -184,6 +187,7 @@ impl World {
             behaviour: Mutex::new(Behaviour::Take),
             received: Mutex::default(),
             attempts: Mutex::default(),
+            remainders: Arc::default(),
         });
 
         let mut world = World {

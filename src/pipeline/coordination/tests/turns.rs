@@ -165,75 +165,14 @@ receivers: [{name: team, pagerduty_configs: [{routing_key: k, url: 'http://127.0
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_nodes_wait_one_minute_for_a_deferred_address_whatever_the_group_interval() {
-    for config in [RARE_FLUSHES, FREQUENT_FLUSHES] {
-        let world = at_flush(config, &ALL, Behaviour::DeferOne(DeferralCause::Other)).await;
-        let now = world.clock.now();
-        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
+async fn the_remainder_of_a_message_is_replaced_when_another_node_sends_the_next_one() {
+    let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::TakePart).await;
+    let are_replaced = || world.pager.remainders.lock().unwrap().iter().map(|test| test()).collect::<Vec<_>>();
+    world.pass(20.0).await;
+    assert_eq!(are_replaced(), [false]);
 
-        world.pass(59.0).await;
-        assert!(world.messages().is_empty(), "{config}");
-        assert_one_page_within(&world, 12.0, config).await;
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_alert_that_ends_during_the_wait_for_a_deferred_address_still_reaches_the_others() {
-    for seconds in [2.0, 29.9, 41.0] {
-        let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::Other)).await;
-        world.pass(seconds).await;
-        world.resolve(&ALL, "a");
-
-        world.pass(100.0).await;
-        assert_eq!(world.messages(), ["a/", "/a"], "{seconds} s");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_silence_during_the_longer_wait_for_a_deferred_address_costs_the_others_no_mail() {
-    for config in [RARE_FLUSHES, FREQUENT_FLUSHES] {
-        let world = at_flush(config, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
-        let now = world.clock.now();
-        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
-        world.pass(100.0).await;
-        assert!(world.messages().is_empty(), "{config}");
-
-        world.silence(1, "a").await;
-        world.pass(260.0).await;
-
-        assert_eq!(world.messages(), ["a/"], "{config}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn the_resolution_of_a_held_mail_gets_a_wait_of_its_own_on_all_nodes() {
-    let world = at_flush(FREQUENT_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
-    let now = world.clock.now();
-    world.post(&ALL, "a", now, now + delta(secs(3600.0)));
-    world.pass(550.0).await;
-
+    world.set(Behaviour::ClosedFor(0));
     world.resolve(&ALL, "a");
-    world.pass(590.0).await;
-    assert_eq!(world.messages(), ["a/"]);
-
-    world.pass(70.0).await;
-    assert_eq!(world.messages(), ["a/", "/a"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn all_nodes_hold_a_mail_so_that_it_outlasts_a_silence_and_the_death_of_any_two() {
-    for survivor in ALL {
-        let mut world = at_flush(RARE_FLUSHES, &ALL, Behaviour::DeferOne(DeferralCause::TemporaryFault)).await;
-        let now = world.clock.now();
-        world.post(&ALL, "a", now, now + delta(secs(3600.0)));
-        world.pass(90.0).await;
-
-        world.silence(survivor, "a").await;
-        for node in ALL.into_iter().filter(|node| *node != survivor) {
-            world.kill(node).await;
-        }
-        world.pass(270.0).await;
-
-        assert_eq!(world.messages(), ["a/"], "node {survivor}");
-    }
+    world.pass(10.0).await;
+    assert_eq!((world.messages(), are_replaced()), (vec!["a/".to_owned(), "/a".to_owned()], vec![true]));
 }

@@ -3,7 +3,6 @@
 mod convergence;
 mod delivery;
 mod fixtures;
-mod held_mail;
 mod lifecycle;
 mod new_alerts;
 mod orphaned;

@@ -21,7 +21,6 @@ use crate::{
         storage::{MemoryDisk, SmallFiles as _},
     },
     config::server_flags::Options,
-    integrations::{DeferralCause, DeferredRecipient},
     net::trace::Tracer,
     pipeline::{
         dispatch::{Dispatcher, GroupView, Selection},
@@ -41,14 +40,6 @@ pub enum Answer {
     /// Answers 503 after this many seconds.
     FailAfter(f64),
     RetryAfter(u64),
-    /// A mail server defers one of several addresses.
-    DeferOne,
-    /// A mail server greylists one of several addresses.
-    GreylistOne,
-    /// A mail server defers one of several addresses because of a temporary fault.
-    FaultOfOne,
-    /// A mail server defers all addresses because of a temporary fault.
-    FaultOfAll,
     Hang,
     Panic,
 }
@@ -160,8 +151,6 @@ impl Notifier for Hook {
         };
 
         let answer = self.script.lock().unwrap().pop_front().unwrap_or(Answer::Accept);
-        let defers_one = matches!(answer, Answer::DeferOne | Answer::GreylistOne | Answer::FaultOfOne);
-        let answer = if defers_one && n.gives_up_on(0) { Answer::Accept } else { answer };
         let answer = if refuses { Answer::Status(503) } else { answer };
         if matches!(answer, Answer::ConfirmAfter(_)) {
             n.body_sent.set();
@@ -174,7 +163,7 @@ impl Notifier for Hook {
                 in_flight.1 = in_flight.1.max(in_flight.0);
             }
 
-            let result = self.answer(answer, n).await;
+            let result = self.answer(answer).await;
             self.in_flight.lock().unwrap().0 -= 1;
             self.requests.lock().unwrap()[index].accepted = result.is_ok();
             result
@@ -183,8 +172,7 @@ impl Notifier for Hook {
 }
 
 impl Hook {
-    async fn answer(&self, answer: Answer, n: &Notification) -> Result<Receipt, NotifyError> {
-        let looks_ahead = n.awaited_recipient.is_some_and(|awaited| awaited.looks_ahead);
+    async fn answer(&self, answer: Answer) -> Result<Receipt, NotifyError> {
         match answer {
             Answer::Accept => Ok(Receipt::default()),
             Answer::AcceptAfter(seconds) | Answer::ConfirmAfter(seconds) => {
@@ -197,19 +185,10 @@ impl Hook {
                 Err(refused(503, None))
             }
             Answer::RetryAfter(seconds) => Err(refused(503, Some(Duration::from_secs(seconds)))),
-            Answer::DeferOne => Err(deferred(DeferralCause::Other, looks_ahead)),
-            Answer::GreylistOne => Err(deferred(DeferralCause::Throttling, looks_ahead)),
-            Answer::FaultOfOne => Err(deferred(DeferralCause::TemporaryFault, looks_ahead)),
-            Answer::FaultOfAll => Err(deferred(DeferralCause::TemporaryFault, false)),
             Answer::Hang => std::future::pending().await,
             Answer::Panic => panic!("as the script says"),
         }
     }
-}
-
-fn deferred(cause: DeferralCause, holds_others: bool) -> NotifyError {
-    let progress = Progress::Deferred(DeferredRecipient { index: 0, cause, holds_others });
-    NotifyError { progress, ..refused(503, None) }
 }
 
 fn refused(status: u16, retry_after: Option<Duration>) -> NotifyError {

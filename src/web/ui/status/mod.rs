@@ -269,7 +269,7 @@ fn degraded(metrics: &Metrics) -> Option<(&'static str, Html)> {
         let count: f64 = of_kind.map(|one| one.get_counter().get_value()).sum();
 
         let words = match kind {
-            Degradation::Recipient => "with a rejected recipient",
+            Degradation::Recipient | Degradation::Deferred => "with a rejected recipient",
             Degradation::Template => "with a fallback text",
             Degradation::Plainer => "in a plainer form",
             Degradation::Shortened => "with fewer alerts",

@@ -9,10 +9,7 @@ use super::{
 };
 use crate::{
     alert::Labels,
-    integrations::{
-        AwaitedRecipient, DeferralCause, DeferredRecipient, Notification, Notifier as _, Progress,
-        services::email::EmailConfig,
-    },
+    integrations::{Notifier as _, services::email::EmailConfig},
     net::{
         http_client::tests::support::{Answer, Server as TokenServer},
         settings::{http::OAuth2, values::UrlText},
@@ -77,11 +74,6 @@ async fn a_rejected_recipient_does_not_block_the_others() {
     let all = vec![("RCPT", say("550 no such user"))];
     let server = Server::start(Script { acts: all, ..Script::default() }).await;
     assert_eq!(send(&server, config()).await.unwrap_err().message, "send RCPT command: 550 no such user");
-
-    // Greylisting: a temporary rejection of one recipient retries the whole mail.
-    let later = vec![("RCPT TO:<gone@", say("450 later"))];
-    let server = Server::start(Script { acts: later, ..Script::default() }).await;
-    assert!(send(&server, config()).await.unwrap_err().retry);
 }
 
 #[tokio::test]
@@ -196,106 +188,4 @@ fn the_global_token_goes_only_to_the_global_server_and_yields_to_a_password() {
     assert_eq!(login(global, "smarthost: 'other:587'"), " false");
     assert_eq!(login(global, "smarthost: 'mx:25', auth_username: own"), "own false");
     assert_eq!(login("", "smarthost: 'mx:587'"), "global true");
-}
-
-#[tokio::test]
-async fn a_deferred_address_is_left_out_only_if_the_mail_cannot_wait_and_another_takes_it() {
-    let full = DeferredRecipient { index: 1, cause: DeferralCause::Other, holds_others: false };
-    let named = "full@example.org is deferred: send RCPT command: 452 full";
-    for (stage, reply, cannot_wait, expected) in [
-        ("RCPT TO:<full@", "452 full", false, Err(named)),
-        ("RCPT TO:<full@", "452 full", true, Ok(named)),
-        ("RCPT", "452 full", true, Err("send RCPT command: 452 full")),
-        ("RCPT TO:<full@", "421 closing", true, Err("send RCPT command: 421 closing")),
-    ] {
-        let server = Server::start(Script { acts: vec![(stage, say(reply))], ..Script::default() }).await;
-        let to = "ann@example.org, full@example.org, bob@example.org".into();
-        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-        let notification = Notification { cannot_wait, ..notification("api") };
-
-        let outcome = email(config).notify(&notification).await;
-
-        let error = outcome.as_ref().err().map(|error| (error.message.as_str(), error.retry));
-        assert_eq!(error, expected.err().map(|message| (message, true)));
-        assert_eq!(notification.degradations.text().as_deref(), expected.ok());
-        assert_eq!(outcome.is_err_and(|error| error.progress == Progress::Deferred(full)), !cannot_wait);
-        let reaches_bob = server.received().windows(2).any(|lines| lines == ["RCPT TO:<bob@example.org>", "DATA"]);
-        assert_eq!(reaches_bob, expected.is_ok());
-    }
-}
-
-#[tokio::test]
-async fn an_attempt_ends_at_its_first_deferral_unless_it_looks_ahead_or_the_wait_for_that_recipient_is_over() {
-    const GREY: &str = "450 4.2.0 Greylisted";
-    const GONE: &str = "550 unknown";
-    const OK: &str = "250 ok";
-    let waiting = |index| Some(AwaitedRecipient { index, is_overdue: false, looks_ahead: false });
-    let looking = |index| Some(AwaitedRecipient { index, is_overdue: false, looks_ahead: true });
-    let overdue = |index| Some(AwaitedRecipient { index, is_overdue: true, looks_ahead: false });
-    let deferred = |index, holds_others| {
-        Some(Progress::Deferred(DeferredRecipient { index, cause: DeferralCause::Throttling, holds_others }))
-    };
-
-    for (replies, awaited_recipient, offers, progress) in [
-        ([GREY, GREY, GREY, GREY], None, 1, deferred(0, false)),
-        ([OK, GREY, GREY, GREY], None, 2, deferred(1, false)),
-        ([OK, GREY, GREY, GREY], waiting(1), 2, deferred(1, false)),
-        ([OK, GREY, GREY, GREY], waiting(2), 2, deferred(1, false)),
-        ([OK, GREY, GREY, GREY], waiting(0), 2, deferred(1, false)),
-        ([OK, GREY, GREY, GREY], overdue(0), 2, deferred(1, false)),
-        ([GONE, GREY, OK, OK], overdue(0), 2, deferred(1, false)),
-        ([OK, GREY, GREY, OK], overdue(1), 4, None),
-        ([OK, GREY, GREY, OK], overdue(2), 4, None),
-        ([GREY, OK, OK, OK], looking(0), 2, deferred(0, true)),
-        ([GREY, GONE, OK, OK], looking(0), 3, deferred(0, true)),
-        ([OK, GREY, GREY, GREY], looking(1), 4, deferred(1, true)),
-        ([GONE, GREY, GREY, GONE], looking(1), 4, deferred(1, false)),
-        ([GREY, "421 closing", OK, OK], looking(0), 2, Some(Progress::Refused)),
-    ] {
-        let stages = ["RCPT TO:<a@", "RCPT TO:<b@", "RCPT TO:<c@", "RCPT TO:<d@"];
-        let acts = stages.into_iter().zip(replies.map(say)).collect();
-        let server = Server::start(Script { acts, ..Script::default() }).await;
-        let to = "a@example.org, b@example.org, c@example.org, d@example.org".into();
-        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-
-        let outcome = email(config).notify(&Notification { awaited_recipient, ..notification("api") }).await;
-
-        let case = format!("{replies:?} after {awaited_recipient:?}");
-        let received = server.received();
-        assert_eq!(outcome.err().map(|error| error.progress), progress, "{case}");
-        assert_eq!(received.iter().filter(|line| line.starts_with("RCPT")).count(), offers, "{case}");
-        assert_eq!(received.contains(&"DATA".to_owned()), progress.is_none(), "{case}");
-    }
-}
-
-#[tokio::test]
-async fn the_cause_of_a_deferral_is_read_from_its_reply() {
-    for (reply, cause) in [
-        ("450 4.2.0 Greylisted", DeferralCause::Throttling),
-        ("450 4.2.1 this user is receiving mail too quickly", DeferralCause::Throttling),
-        ("451 Rate limit reached", DeferralCause::Throttling),
-        ("450 You are grey-listed", DeferralCause::Throttling),
-        ("451 4.7.1 Try again later", DeferralCause::Throttling),
-        ("451 Temporary local problem - please try later", DeferralCause::TemporaryFault),
-        ("451 4.3.0 <ann@example.org>: Temporary lookup failure", DeferralCause::TemporaryFault),
-        ("452 4.2.2 Mailbox full, try again later", DeferralCause::Other),
-        ("452 4.2.2 Mailbox temporarily over quota", DeferralCause::Other),
-        ("452 Mailbox temporarily over quota.", DeferralCause::Other),
-        ("450 4.2.1 Mailbox temporarily disabled", DeferralCause::Other),
-        ("450 4.2.1 Temporarily unavailable", DeferralCause::Other),
-        ("450 Account temporarily suspended", DeferralCause::Other),
-        ("452 Temporarily over-quota", DeferralCause::Other),
-        ("452 Temporary failure: user has exceeded storage allocation", DeferralCause::Other),
-        ("451 Temporary failure [4.2.2]", DeferralCause::Other),
-        ("450 4.1.1 unverified address: Address verification in progress", DeferralCause::Other),
-        ("452 4.5.3 Too many recipients", DeferralCause::Other),
-        ("454 4.7.1 <ann@corporate.example>: Relay access denied", DeferralCause::Other),
-    ] {
-        let server = Server::start(Script { acts: vec![("RCPT TO:<ann@", say(reply))], ..Script::default() }).await;
-        let to = "ann@example.org, bob@example.org".into();
-        let config = EmailConfig { to, smarthost: local(server.port.to_string()), ..settings() };
-
-        let expected = Progress::Deferred(DeferredRecipient { index: 0, cause, holds_others: false });
-        assert_eq!(email(config).notify(&notification("api")).await.unwrap_err().progress, expected, "{reply}");
-    }
 }

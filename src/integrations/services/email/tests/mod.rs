@@ -1,6 +1,7 @@
 //! Tests the whole integration against an in-process mail server: the SMTP commands, the format of a mail, and the
 //! classification of each kind of failure.
 
+mod deferred;
 mod dialogue;
 mod difficult;
 mod failures;
@@ -90,8 +91,6 @@ fn notification(job: &str) -> Notification {
         form: Default::default(),
         has_tried_forms: false,
         is_new_incident: false,
-        awaited_recipient: None,
-        cannot_wait: false,
         body_sent: BodySent::default(),
         memory_budget: usize::MAX,
         degradations: Default::default(),
@@ -113,7 +112,11 @@ async fn deliver(config: EmailConfig) -> Result<(), NotifyError> {
     email(config).notify(&notification("api")).await.map(drop)
 }
 
-fn email(config: EmailConfig) -> Email {
+fn email(config: EmailConfig) -> Arc<Email> {
+    Arc::new(plain_email(config))
+}
+
+fn plain_email(config: EmailConfig) -> Email {
     let tokens = |oauth2| TokenSource::new(&oauth2_config(oauth2), "email", &options()).unwrap();
     Email {
         tokens: config.auth_oauth2.as_deref().map(tokens),
@@ -124,5 +127,6 @@ fn email(config: EmailConfig) -> Email {
         dialer: Dialer::new(Clock::simulated(moment())),
         hostname: "node-1".to_owned(),
         dry_run: None,
+        kept_mails: None,
     }
 }

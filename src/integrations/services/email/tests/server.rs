@@ -48,6 +48,7 @@ pub(super) struct Script {
 pub(super) struct Server {
     pub port: u16,
     received: Arc<Mutex<Vec<String>>>,
+    script: Arc<Mutex<Script>>,
 }
 
 impl Server {
@@ -56,10 +57,13 @@ impl Server {
         let port = listener.local_addr().unwrap().port();
         let received = Arc::new(Mutex::new(Vec::new()));
 
+        let script = Arc::new(Mutex::new(script));
+
         let log = Arc::clone(&received);
+        let current = Arc::clone(&script);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let session = Session { script: script.clone(), received: Arc::clone(&log) };
+                let session = Session { script: current.lock().unwrap().clone(), received: Arc::clone(&log) };
                 tokio::spawn(async move {
                     // Errors are ignored, because in some tests the client disconnects.
                     let _ = session.serve(stream).await;
@@ -67,7 +71,12 @@ impl Server {
             }
         });
 
-        Server { port, received }
+        Server { port, received, script }
+    }
+
+    /// Replaces the script's actions for later connections.
+    pub(super) fn set_acts(&self, acts: Vec<(&'static str, Act)>) {
+        self.script.lock().unwrap().acts = acts;
     }
 
     /// The commands received so far.
