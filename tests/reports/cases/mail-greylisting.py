@@ -1,15 +1,17 @@
-"""A mail server defers some of ten addresses, each from its first offer. Each address gets one mail within 200 s.
+"""A mail server defers some of ten addresses, each from its first offer, as greylisting does.
 
-Only the attempt after the first wait makes offers after a deferral, because some servers limit the offers.
-A silence that begins after that wait costs no address its mail.
+The accepted addresses get the mail at once. Each deferred one gets it once, within a round of offers after its delay,
+although the alert is silenced and the configuration is reloaded meanwhile. An address that stays deferred is named in
+the log and counted when the group's next mail replaces its own, and so is one that still waits at the shutdown.
 """
 
 import time
 from collections import Counter
 
-from lib import Mail, Server, alert, check, done, silence, wait_for
+from lib import Mail, Server, alert, check, done, silence, stamp, wait_for
 
 ADDRESSES = [f"user{index}@example.org" for index in range(10)]
+GIVEN_UP = 'alertmanager_notifications_degraded_total{integration="email",reason="recipient"}'
 
 
 class Greylisting(Mail):
@@ -20,13 +22,11 @@ class Greylisting(Mail):
         self.first_offers: dict[str, float] = {}
         self.attempts: list[dict[str, bool]] = []
         self.received: Counter[str] = Counter()
-        self.messages = 0
 
     def failure(self, stage: str) -> None:
         if stage == "MAIL":
             self.attempts.append({})
         if stage == "EOM":
-            self.messages += 1
             self.received.update(address for address, is_accepted in self.attempts[-1].items() if is_accepted)
 
     def recipient_failure(self, recipient: str) -> str | None:
@@ -36,14 +36,22 @@ class Greylisting(Mail):
         return None if is_accepted else self.reply
 
 
-mails = {
-    "Greylisted": Greylisting({0: 90}, "450 4.2.0 Greylisted"),
-    "ThreeDeferred": Greylisting({0: 40, 1: 30, 5: 20}, "451 Please try again later"),
-    "Silenced": Greylisting({0: 40, 1: 40, 2: 40}, "451 Please try again later"),
+def given_up() -> list[str]:
+    return [line for line in server.log().splitlines() if "never got the mail" in line]
+
+
+passing = {
+    "Greylisted": Greylisting({0: 50}, "450 4.2.0 Greylisted"),
+    "ThreeDeferred": Greylisting({0: 40, 1: 25, 5: 20}, "451 Please try again later"),
+    "Silenced": Greylisting({0: 40, 1: 40, 2: 40}, "452 4.2.2 Mailbox full"),
 }
+lasting = Greylisting({3: 9999}, "451 4.3.0 Temporary lookup failure")
+mails = {**passing, "Lasting": lasting}
+
 routes = "".join(f"\n  - {{receiver: {name}, matchers: [alertname={name}]}}" for name in mails)
+to = ", ".join(ADDRESSES)
 receivers = "".join(
-    f"\n- {{name: {name}, email_configs: [{{to: '{', '.join(ADDRESSES)}', smarthost: '{mail.address}'}}]}}"
+    f"\n- {{name: {name}, email_configs: [{{to: '{to}', smarthost: '{mail.address}', send_resolved: true}}]}}"
     for name, mail in mails.items()
 )
 server = Server(f"""
@@ -51,22 +59,31 @@ global: {{smtp_from: alerts@example.org, smtp_require_tls: false}}
 route:
   receiver: Greylisted
   group_wait: 200ms
+  group_interval: 10s
   routes:{routes}
 receivers:{receivers}
 """)
-deadline = time.time() + 200
+start = stamp(0)
 for name in mails:
-    server.send(alert(name, ends=600))
+    server.send(alert(name, starts=start, ends=600))
 
-time.sleep(100)
-server.add_silence(silence("alertname=Silenced"))
-wait_for(lambda: all(len(mail.received) == len(ADDRESSES) for mail in mails.values()), deadline - time.time())
-
+time.sleep(8)
 for name, mail in mails.items():
-    check(mail.received == Counter(ADDRESSES), f"{name}: each address gets one mail: {dict(mail.received)}")
-    check(mail.messages == 1, f"{name}: one message is enough, since servers have quotas: {mail.messages}")
+    accepted = set(ADDRESSES) - set(mail.delays)
+    check(mail.received == Counter(accepted), f"{name}: the accepted addresses get the mail at once")
 
-    extra = [attempt for attempt in mail.attempts if not all(list(attempt.values())[:-1])]
-    allowed = 0 if name == "Greylisted" else 1
-    check(len(extra) <= allowed, f"{name}: at most {allowed} attempts go on after a deferral: {extra}")
+server.add_silence(silence("alertname=Silenced"))
+server.reload()
+server.send(alert("Lasting", starts=start, ends=0))
+wait_for(lambda: all(len(mail.received) == len(ADDRESSES) for mail in passing.values()), 70)
+time.sleep(3)
+
+for name, mail in passing.items():
+    check(mail.received == Counter(ADDRESSES), f"{name}: each address gets one mail: {dict(mail.received)}")
+    check(len(mail.attempts) <= 3, f"{name}: one connection a round: {mail.attempts}")
+
+check(len(given_up()) == 1 and ADDRESSES[3] in given_up()[0], f"the log names the lost address: {given_up()}")
+check(f"{GIVEN_UP} 1\n" in server.call("GET", "/metrics")[1], "only the mail that never arrived is counted")
+server.stop()
+check(len(given_up()) == 2 and "shuts down" in given_up()[1], f"the log names it at the shutdown: {given_up()}")
 done()
