@@ -97,7 +97,7 @@ impl Joining<'_> {
         let mut joined = Joined {
             kind,
             snapshot: AlertSnapshot::of(&self.alert, new.hash, self.now),
-            was_muted: known.is_some_and(|member| member.muted),
+            was_muted: known.is_some_and(|member| member.is_muted()),
             was_member: known.is_some(),
             wakes_group: kind.is_live() && state.is_dormant(),
             opens_group: state.members.is_empty(),

@@ -58,7 +58,7 @@ impl EventWriter {
 
         let inhibitor = &state.route.inhibitor;
         let stages = MuteStages { inhibitor, silences: &self.silences, interval: None, now };
-        for entry in state.members.iter().filter(|member| member.muted).map(|member| &member.entry) {
+        for entry in state.members.iter().filter(|member| member.is_muted()).map(|member| &member.entry) {
             match stages.mute(entry.fingerprint(), entry.labels()) {
                 Some(Mute::Inhibited { source, rule }) => {
                     let Some(rule) = inhibitor.rule(rule) else { continue };
@@ -130,7 +130,7 @@ fn named(group: &Group, route: &RouteInfo) -> Arc<event_recorder::Group> {
 /// The group's muted alerts as a notification would have them: firing ones have no end.
 fn muted_alerts(state: &GroupState, now: Time) -> Vec<Alert> {
     let as_notified = |alert: Alert| if alert.resolved_at(now) { alert } else { Alert { ends_at: None, ..alert } };
-    state.members.iter().filter(|member| member.muted).map(|member| as_notified(member.entry.alert())).collect()
+    state.members.iter().filter(|member| member.is_muted()).map(|member| as_notified(member.entry.alert())).collect()
 }
 
 fn reason(reason: Reason) -> event_recorder::Reason {

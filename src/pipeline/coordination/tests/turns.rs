@@ -176,3 +176,36 @@ async fn the_remainder_of_a_message_is_replaced_when_another_node_sends_the_next
     world.pass(10.0).await;
     assert_eq!((world.messages(), are_replaced()), (vec!["a/".to_owned(), "/a".to_owned()], vec![true]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_first_attempt_respects_a_silence_that_comes_in_a_peers_answer() {
+    let world = World::named(["n0", "n1", "n2"], RARE_FLUSHES, [0; 3]).await;
+    let silences = || world.node(0).silences.counts(world.clock.now()).active;
+    world.fire(&ALL, "a");
+    world.pass(9.7).await;
+
+    // The first node misses the gossip, and so flushes without the silence.
+    world.net.partition(&[&[ip(0)], &[ip(1), ip(2)]]);
+    world.silence(2, "a").await;
+    world.pass(0.29).await;
+    world.net.heal();
+    world.pass(0.0099).await;
+    assert_eq!(silences(), 0);
+
+    world.pass(0.05).await;
+    assert_eq!(silences(), 1);
+    world.pass(60.0).await;
+    assert_eq!(*world.pager.attempts.lock().unwrap(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_peer_has_failed_a_silence_holds_back_no_first_attempt() {
+    let mut world = at_flush(RARE_FLUSHES, &ALL, Behaviour::Refuse).await;
+    world.pass(0.1).await;
+    assert_eq!(*world.pager.attempts.lock().unwrap(), 1);
+
+    world.silence(1, "a").await;
+    world.kill(0).await;
+    world.set(Behaviour::Take);
+    assert_one_page_within(&world, 20.0, "the first node is dead").await;
+}

@@ -136,17 +136,17 @@ async fn the_retry_after_of_a_maintenance_page_is_honoured_briefly() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_retry_lists_the_alerts_that_are_current_and_unmuted_at_its_time() {
+async fn a_retry_lists_the_current_alerts_and_a_later_silence_removes_only_a_new_one() {
     let w = World::new(Setup::new(0.0, 10.0, 3600.0));
     w.hook(0).script([Answer::RetryAfter(5)]);
     w.fire(&["a", "c"]);
     w.at(1.0).await;
-    w.fire(&["b"]);
+    w.fire(&["b", "d"]);
 
     w.at(2.0).await;
-    super::fixtures::silence(&w.silences, "alertname=a", w.time(100.0)).await;
+    super::fixtures::silence(&w.silences, "alertname=~a|d", w.time(100.0)).await;
     w.at(9.0).await;
-    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: b c"]);
+    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: a b c"]);
 }
 
 #[tokio::test(start_paused = true)]

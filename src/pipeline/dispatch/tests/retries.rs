@@ -1,8 +1,8 @@
-//! A due notification keeps being retried through a short mute, and when its group begins a new `group_wait`.
+//! A due notification keeps being retried through a mute, and when its group begins a new `group_wait`.
 
 use super::{
     fixtures::silence,
-    world::{Answer, Setup, World},
+    world::{Setup, World},
 };
 
 /// The accepted messages of the first integration, as `firing/resolved`.
@@ -11,68 +11,164 @@ fn messages(w: &World) -> Vec<String> {
     accepted.map(|request| format!("{}/{}", request.firing.join(" "), request.resolved.join(" "))).collect()
 }
 
-/// Silences the alert `a` from second `from` to second `until`, and waits until then. Asserts that no request in
-/// between lists the alert.
-async fn mute(w: &World, from: f64, until: f64) {
-    w.at(from).await;
-    silence(&w.silences, "alertname=a", w.time(until)).await;
-    w.at(until).await;
+#[derive(Clone, Copy, Debug)]
+enum Mute {
+    Silence,
+    Inhibition,
+}
 
-    for request in w.hook(0).requests().iter().filter(|request| from < request.at && request.at < until) {
-        assert!(request.alerts.iter().all(|alert| alert.name() != "a"), "{request:?}");
+/// Returns a world that flushes every 300 s from second 0, and in which the alert `source` inhibits the alert `a`.
+fn setup_with_inhibition(repeat_interval: f64) -> Setup {
+    let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=a"]});
+    Setup { inhibit: vec![rule], ..Setup::new(0.0, 300.0, repeat_interval) }
+}
+
+fn world_with_inhibition(repeat_interval: f64) -> World {
+    World::new(setup_with_inhibition(repeat_interval))
+}
+
+impl Mute {
+    /// Mutes the alert `a` from second `from` to second `until`. No message lists the inhibiting alert.
+    async fn begin(self, w: &World, from: f64, until: f64) {
+        w.at(from).await;
+        match self {
+            Mute::Silence => silence(&w.silences, "alertname=a", w.time(until)).await,
+            Mute::Inhibition => {
+                silence(&w.silences, "alertname=source", w.time(5000.0)).await;
+                w.put(&[w.posted(&[("alertname", "source")], Some(w.time(from)), Some(w.time(until)))]);
+            }
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_mute_suspends_the_retries_of_a_firing() {
-    for (outage_ends, paged_by) in [(120.0, 151.0), (60.0, 102.0)] {
-        let w = World::new(Setup::new(30.0, 300.0, 3600.0));
-        w.hook(0).refuse_until(outage_ends);
-        w.fire(&["a"]);
-        mute(&w, 50.0, 100.0).await;
+async fn a_firing_is_retried_through_a_later_mute_even_if_it_ends_under_it() {
+    for mute in [Mute::Silence, Mute::Inhibition] {
+        for (ended, until) in [(&[][..], 1000.0), (&["a"], 1000.0), (&["a"], 20.0)] {
+            let w = world_with_inhibition(3600.0);
+            w.hook(0).refuse_until(60.0);
+            w.fire(&["a"]);
+            mute.begin(&w, 10.0, until).await;
+            w.at(15.0).await;
+            w.resolve(ended);
 
-        w.at(paged_by).await;
-        assert_eq!(messages(&w), ["a/"], "{outage_ends}");
+            w.at(59.0).await;
+            assert_eq!(w.dispatcher.failing_deliveries().len(), 1);
+            w.at(95.0).await;
+            assert_eq!(messages(&w)[0], "a/", "{mute:?} until {until}, {ended:?} ended");
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_mute_suspends_the_retries_of_an_end_and_of_a_repeat() {
-    for (ended, second) in [(&["a"][..], "/a"), (&[], "a/")] {
-        let w = World::new(Setup::new(0.0, 300.0, 300.0));
-        w.fire(&["a"]);
-        w.at(10.0).await;
-        w.resolve(ended);
-        w.hook(0).refuse_until(320.0);
-        mute(&w, 310.0, 360.0).await;
+async fn an_end_and_a_repeat_are_retried_through_a_later_mute() {
+    for mute in [Mute::Silence, Mute::Inhibition] {
+        for (ended, second) in [(&["a"][..], "/a"), (&[], "a/")] {
+            let w = world_with_inhibition(300.0);
+            w.fire(&["a"]);
+            w.at(10.0).await;
+            w.resolve(ended);
+            w.hook(0).refuse_until(320.0);
+            mute.begin(&w, 310.0, 1000.0).await;
 
-        w.at(362.0).await;
-        assert_eq!(messages(&w), ["a/", second]);
+            w.at(360.0).await;
+            assert_eq!(messages(&w), ["a/", second], "{mute:?}");
+        }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_suspended_firing_follows_the_message_that_lacked_it() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).refuse_until(20.0);
-    w.fire(&["a", "b"]);
-    mute(&w, 10.0, 100.0).await;
-
-    w.at(102.0).await;
-    assert_eq!(messages(&w), ["b/", "a b/"]);
-    w.at(700.0).await;
-    assert_eq!(messages(&w).len(), 2);
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_mute_that_lasts_until_the_next_flush_ends_the_retries() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).refuse_until(20.0);
+async fn an_end_that_has_passed_a_silence_is_retried_through_a_later_inhibition() {
+    let w = World::new(Setup { silences_send_resolved: true, ..setup_with_inhibition(3600.0) });
     w.fire(&["a"]);
-    mute(&w, 10.0, 400.0).await;
+    Mute::Silence.begin(&w, 5.0, 1000.0).await;
+    w.at(10.0).await;
+    w.resolve(&["a"]);
+    w.hook(0).refuse_until(320.0);
+    Mute::Inhibition.begin(&w, 310.0, 1000.0).await;
 
-    w.at(700.0).await;
-    assert_eq!(w.hook(0).accepted(), ["600.0 first notification: a"]);
+    w.at(360.0).await;
+    assert_eq!(messages(&w), ["a/", "/a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mute_ends_the_retries_at_the_next_flush() {
+    for mute in [Mute::Silence, Mute::Inhibition] {
+        let w = world_with_inhibition(3600.0);
+        w.hook(0).refuse_until(310.0);
+        w.fire(&["a"]);
+        mute.begin(&w, 10.0, 400.0).await;
+
+        w.at(700.0).await;
+        assert!(w.hook(0).requests().iter().all(|request| !(300.5..600.0).contains(&request.at)), "{mute:?}");
+        assert_eq!(w.hook(0).accepted(), ["600.0 first notification: a"], "{mute:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silence_after_a_failure_holds_back_nothing_although_a_reload_resets_the_backoff() {
+    let mut w = world_with_inhibition(3600.0);
+    w.hook(0).refuse_until(60.0);
+    w.fire(&["a"]);
+    w.at(10.0).await;
+    w.reload(w.setup.clone());
+    Mute::Silence.begin(&w, 10.2, 1000.0).await;
+
+    w.at(95.0).await;
+    assert_eq!(messages(&w), ["a/"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_retry_respects_the_mute_of_an_alert_that_began_after_the_flush() {
+    for mute in [Mute::Silence, Mute::Inhibition] {
+        for has_fired_before in [false, true] {
+            let w = world_with_inhibition(3600.0);
+            if has_fired_before {
+                w.fire(&["a"]);
+                w.at(1.0).await;
+                w.resolve(&["a"]);
+            }
+            w.hook(0).refuse_until(330.0);
+            w.at(if has_fired_before { 100.0 } else { 300.0 }).await;
+            w.fire(&["b"]);
+            mute.begin(&w, 310.0, 1000.0).await;
+            w.fire(&["a"]);
+
+            w.at(370.0).await;
+            assert_eq!(messages(&w).last().unwrap(), "b/", "{mute:?}, {has_fired_before}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_silence_holds_back_a_first_attempt_that_waits_for_a_rate_limit() {
+    for (mute, sent_at) in [(Mute::Inhibition, "50.0"), (Mute::Silence, "300.0")] {
+        let w = world_with_inhibition(3600.0);
+        w.hook(0).admit_from(50.0);
+        w.fire(&["a"]);
+        mute.begin(&w, 10.0, 100.0).await;
+
+        w.at(400.0).await;
+        assert!(matches!(&w.hook(0).accepted()[..], [one] if one.starts_with(sent_at)), "{:?}", w.hook(0).accepted());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_that_inhibits_a_retried_one_is_sent_with_it_when_the_receiver_is_back() {
+    for ended in [&[][..], &["a"]] {
+        let w = world_with_inhibition(3600.0);
+        w.hook(0).refuse_until(30.0);
+        w.fire(&["a"]);
+        w.at(5.0).await;
+        w.fire(&["source"]);
+        w.at(20.0).await;
+        w.resolve(ended);
+
+        w.at(61.0).await;
+        let mut firing = w.hook(0).requests().pop().unwrap().firing;
+        firing.sort();
+        assert_eq!((messages(&w).len(), firing.join(" ")), (1, "a source".to_owned()), "{ended:?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -94,154 +190,6 @@ async fn a_group_that_starts_over_retries_its_end_unless_that_alert_fires_again(
             let last = hook.requests().pop().unwrap();
             assert_eq!((last.at.round(), last.firing), (123.0, vec![next.to_owned()]));
         }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_firing_that_ends_under_a_mute_is_not_sent_however_short_the_mute_is() {
-    for (from, ends, until) in [(10.0, 50.0, 130.0), (10.0, 129.99, 130.0), (100.0, 100.1, 100.2)] {
-        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-        w.hook(0).refuse_until(120.0);
-        w.fire(&["a"]);
-        w.at(from).await;
-        silence(&w.silences, "alertname=a", w.time(until)).await;
-        w.at(ends).await;
-        w.resolve(&["a"]);
-
-        w.at(700.0).await;
-        assert_eq!((messages(&w), w.groups()), (vec![], 0), "{from} to {until}");
-        assert_eq!(w.metrics.alerts_undelivered_total.get(), 0);
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_undelivered_firing_that_ends_after_its_mute_is_still_sent() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).refuse_until(120.0);
-    w.fire(&["a"]);
-    mute(&w, 10.0, 50.0).await;
-    w.at(60.0).await;
-    w.resolve(&["a"]);
-
-    w.at(700.0).await;
-    assert_eq!(messages(&w), ["a/", "/a"]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn suspended_retries_leave_other_changes_to_the_next_flush() {
-    for (muted_until, ended) in [(1000.0, &[][..]), (100.0, &["a"])] {
-        let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-        w.hook(0).refuse_until(11.0);
-        w.fire(&["a"]);
-        w.at(10.0).await;
-        silence(&w.silences, "alertname=a", w.time(muted_until)).await;
-        w.at(50.0).await;
-        w.fire(&["b"]);
-        w.resolve(ended);
-
-        w.at(299.0).await;
-        assert_eq!(messages(&w), [""; 0]);
-        w.at(302.0).await;
-        assert_eq!(messages(&w), [format!("b/{}", ended.concat())]);
-    }
-}
-
-/// Returns a world in which the alert `source` inhibits the alert `target`.
-fn world_with_inhibition() -> World {
-    let rule = serde_json::json!({"source_matchers": ["alertname=source"], "target_matchers": ["alertname=target"]});
-    World::new(Setup { inhibit: vec![rule], ..Setup::new(0.0, 300.0, 3600.0) })
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_alert_that_inhibits_a_retried_one_is_sent_when_the_receiver_is_back() {
-    for ended in [&[][..], &["target"]] {
-        let w = world_with_inhibition();
-        w.hook(0).refuse_until(30.0);
-        w.fire(&["target"]);
-        w.at(5.0).await;
-        w.fire(&["source"]);
-        w.at(20.0).await;
-        w.resolve(ended);
-
-        w.at(61.0).await;
-        assert_eq!(messages(&w), ["source/"], "{ended:?}");
-        w.at(700.0).await;
-        assert_eq!(messages(&w).len(), 1, "{ended:?}");
-    }
-}
-
-/// At 20, `target` is undelivered and inhibited by `source`, and the receiver has long been back. It answers the early
-/// message about `source` with `answer`.
-async fn world_after_early_message(answer: Answer) -> World {
-    let w = world_with_inhibition();
-    w.hook(0).refuse_until(3.0);
-    w.fire(&["target"]);
-    w.at(3.0).await;
-    w.hook(0).script([answer]);
-    w.fire(&["source"]);
-    w.at(20.0).await;
-    w
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_rejected_early_message_is_not_repeated_and_ends_no_suspended_retries() {
-    let w = world_after_early_message(Answer::Status(400)).await;
-    let requests = w.hook(0).requests().len();
-    w.at(30.0).await;
-    assert_eq!((messages(&w).len(), w.hook(0).requests().len()), (0, requests));
-
-    w.resolve(&["source"]);
-    w.at(35.0).await;
-    assert!(matches!(&messages(&w)[..], [one] if one.starts_with("target/")), "{:?}", messages(&w));
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_suspended_alert_that_fires_again_after_an_early_message_is_sent_when_its_mute_ends() {
-    let w = world_after_early_message(Answer::Accept).await;
-    w.resolve(&["target"]);
-    w.at(25.0).await;
-    w.fire(&["target"]);
-    w.at(30.0).await;
-    assert_eq!(messages(&w), ["source/"]);
-
-    w.resolve(&["source"]);
-    w.at(35.0).await;
-    assert!(matches!(&messages(&w)[..], [_, second] if second.contains("target")), "{:?}", messages(&w));
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_inhibition_that_suspends_the_retries_sends_no_end_before_its_flush() {
-    let w = world_with_inhibition();
-    w.fire(&["a", "source"]);
-    silence(&w.silences, "alertname=source", w.time(1000.0)).await;
-    w.at(10.0).await;
-    w.resolve(&["source"]);
-    w.fire(&["target"]);
-    w.hook(0).refuse_until(310.0);
-    w.at(305.0).await;
-    w.fire(&["source"]);
-
-    w.at(350.0).await;
-    w.resolve(&["a"]);
-    w.at(360.0).await;
-    w.fire(&["a"]);
-
-    w.at(700.0).await;
-    assert!(messages(&w).iter().all(|message| message.ends_with('/')), "{:?}", messages(&w));
-    assert!(w.hook(0).requests().iter().any(|request| !request.accepted && request.firing.contains(&"target".into())));
-}
-
-#[tokio::test(start_paused = true)]
-async fn suspended_retries_count_as_failing_only_when_they_have_failed_again() {
-    let w = World::new(Setup::new(0.0, 300.0, 3600.0));
-    w.hook(0).refuse_until(200.0);
-    w.fire(&["a"]);
-    w.at(10.0).await;
-    silence(&w.silences, "alertname=a", w.time(100.0)).await;
-
-    for (second, failing) in [(10.0, 1), (30.0, 0), (99.0, 0), (102.0, 1)] {
-        w.at(second).await;
-        assert_eq!(w.dispatcher.failing_deliveries().len(), failing, "at {second}");
     }
 }
 

@@ -94,7 +94,7 @@ async fn a_silenced_alert_that_the_last_message_lacked_holds_back_only_silenced_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_firing_that_was_silenced_before_its_delivery_is_not_sent_when_it_ends() {
+async fn a_firing_that_a_retry_delivers_under_a_silence_gets_its_end() {
     let w = world();
     w.hook(0).refuse_until(3.0);
     w.fire(&["a"]);
@@ -103,7 +103,8 @@ async fn a_firing_that_was_silenced_before_its_delivery_is_not_sent_when_it_ends
     w.resolve(&["a"]);
 
     w.at(100.0).await;
-    assert_eq!((w.hook(0).accepted(), w.groups()), (vec![], 0));
+    assert_eq!(w.hook(0).accepted(), ["5.0 first notification: a", "10.0 all alerts resolved:  / a"]);
+    assert_eq!(w.groups(), 0);
 }
 
 #[tokio::test(start_paused = true)]

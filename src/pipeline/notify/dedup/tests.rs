@@ -477,7 +477,7 @@ fn after_a_peer_has_sent_for_a_flush_only_older_alerts_that_it_lacked_are_due() 
 }
 
 #[test]
-fn an_alert_that_began_after_a_peers_flush_waits_unless_its_retries_have_resumed_after_a_mute() {
+fn an_alert_that_began_after_a_peers_flush_waits_although_it_is_undelivered() {
     let known = snapshot(1, None);
     let later = AlertSnapshot { accepted_at: at(32), ..snapshot(2, None) };
     let settings = DedupSettings { group_interval: Duration::from_secs(300), ..settings(true) };
@@ -491,10 +491,6 @@ fn an_alert_that_began_after_a_peers_flush_waits_unless_its_retries_have_resumed
     let flushed = crate::base::clock::Clock::system().monotonic();
     undelivered.add([later.hash].into_iter(), None, flushed + WAIT);
     assert_eq!(reason(&undelivered), None);
-
-    undelivered.suspend(later.hash);
-    undelivered.follow_mutes(&[later]);
-    assert_eq!(reason(&undelivered), Some(Reason::NewAlertsAdded));
 }
 
 #[test]

@@ -138,6 +138,7 @@ impl Claims {
             ends_wait_until: self.orphaned_until(key, now),
             limit: self.limit(key),
             failures: self.failures(key, log_count, roster),
+            has_failed: self.keys.get(&key).is_some_and(|state| state.has_peer_failed(log_count)),
             retried_until: self.keys.get(&key).and_then(|state| state.retried_until(log_count, roster, now)),
             ..PeerAttempts::default()
         }

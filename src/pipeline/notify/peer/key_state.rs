@@ -252,6 +252,14 @@ impl KeyState {
         self.failing(log_count, roster).map(|remote| remote.hand_overs).sum()
     }
 
+    /// Whether an attempt of any peer has failed since the last logged notification. While that peer retries, only its
+    /// rank shows the failure.
+    pub fn has_peer_failed(&self, log_count: u64) -> bool {
+        let has_failed =
+            |remote: &PeerClaim| remote.phase == ClaimPhase::Failing || remote.incumbent || remote.hand_overs > 0;
+        self.peer_claims.iter().any(|remote| !remote.is_released(log_count) && has_failed(remote))
+    }
+
     /// Whether some peer still has to try to send this notification. A peer has tried once it has reported a failure
     /// and let the others go next. Peers whose gossip has not settled do not count.
     pub fn has_untried(&self, log_count: u64, roster: &Roster) -> bool {

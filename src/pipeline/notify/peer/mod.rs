@@ -131,6 +131,8 @@ pub struct PeerAttempts {
     pub limit: Option<Duration>,
     /// A lower bound of how often peers have failed to deliver this notification.
     pub failures: u32,
+    /// Whether an attempt of any peer has failed since the last notification, even if that peer is gone.
+    pub has_failed: bool,
     /// Until when a reachable peer can be expected to retry the notification; `None` if none is retrying. Only peers to
     /// which Prometheus posted the alerts count.
     pub retried_until: Option<Instant>,
