@@ -1,6 +1,8 @@
 //! Whether an integration gets a message, and what is noted of one that it has accepted. Alertmanager compares the
 //! alerts with the last entry of its notification log. The switches also look at [`Told`].
 
+use std::collections::BTreeSet;
+
 use super::{
     Alert, Alertmanager,
     Difference::{
@@ -17,7 +19,6 @@ use crate::{process::Wall, scenario::Ms};
 const ON_TIME: Wall = 5000;
 /// For [`ReminderAfterSilence`].
 const REMINDS_WITHIN: Wall = 3_600_000;
-pub const REPEAT: &str = "Alertmanager: repeat";
 
 /// What has to be sent, and why.
 #[derive(Clone)]
@@ -27,18 +28,22 @@ pub struct Due {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-pub enum Attempt {
+pub enum Attempt<'a> {
     First,
-    Retry,
+    /// No silence counts for the alerts in `unsilenced`, because the flush has found none.
+    Retry {
+        unsilenced: &'a BTreeSet<u64>,
+    },
 }
 
 impl Alertmanager {
     /// Compares the batch with the log. `None` if there is nothing to send.
-    pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt) -> Option<Due> {
+    pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt<'_>) -> Option<Due> {
         let State { records, notified, groups, .. } = &mut *self.state.lock();
         let mut comparison = Comparison {
             flush,
             index,
+            attempt,
             differences: self.differences,
             records,
             logged: last_entry(records, flush, index),
@@ -46,7 +51,7 @@ impl Alertmanager {
             now: self.now(),
         };
 
-        let batch = comparison.content(batch, attempt);
+        let batch = comparison.content(batch);
         if batch.is_empty() {
             return None;
         }
@@ -67,11 +72,6 @@ impl Alertmanager {
         let state = self.state.lock();
         let logged = last_entry(&state.records, flush, index);
         has_as_firing(logged, firing) && !state.notified[&flush.destination(index)].is_after_end(firing)
-    }
-
-    pub(super) fn is_repeat_due(&self, flush: &Flush<'_>, index: usize) -> bool {
-        let state = self.state.lock();
-        last_entry(&state.records, flush, index).is_some_and(|logged| is_repeat_due(logged, flush, self.differences))
     }
 
     /// Notes that the integration has accepted the batch.
@@ -105,6 +105,7 @@ impl Alertmanager {
 struct Comparison<'a> {
     flush: &'a Flush<'a>,
     index: usize,
+    attempt: Attempt<'a>,
     differences: Differences,
     records: &'a Records,
     /// The entry of the last message.
@@ -115,11 +116,11 @@ struct Comparison<'a> {
 
 impl Comparison<'_> {
     /// What the switches make of the batch. Without any, it stays as it is.
-    fn content(&mut self, mut batch: Batch, attempt: Attempt) -> Batch {
+    fn content(&mut self, mut batch: Batch) -> Batch {
         batch.retain(|(alert, _)| !self.passes_silence(alert) || self.notified.is_open(alert));
 
         if self.differences.has(CurrentContent) {
-            self.keep_undelivered_firings(&mut batch, attempt);
+            self.keep_undelivered_firings(&mut batch);
         }
         if self.differences.has(EndOnce) {
             batch.retain(|(alert, fires)| *fires || !self.notified.has_end_of(alert));
@@ -129,7 +130,8 @@ impl Comparison<'_> {
 
     /// Whether the alert is in the batch only because ends pass silences.
     fn passes_silence(&self, alert: &Alert) -> bool {
-        self.differences.has(EndsPassSilences) && self.records.is_silenced(&alert.labels, self.now)
+        let is_exempt = matches!(self.attempt, Attempt::Retry { unsilenced } if unsilenced.contains(&alert.hash));
+        self.differences.has(EndsPassSilences) && !is_exempt && self.records.is_silenced(&alert.labels, self.now)
     }
 
     /// For [`EndsPassSilences`]: whether a muted alert that fires holds back a message with only these `ends`.
@@ -138,11 +140,11 @@ impl Comparison<'_> {
     }
 
     /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
-    fn keep_undelivered_firings(&mut self, batch: &mut Batch, attempt: Attempt) {
+    fn keep_undelivered_firings(&mut self, batch: &mut Batch) {
         for (alert, fires) in batch {
             let firing = (self.flush.tick, alert.hash);
             let is_new = !has_as_firing(self.logged, alert) || self.notified.is_after_end(alert);
-            if attempt == Attempt::First && *fires && is_new {
+            if self.attempt == Attempt::First && *fires && is_new {
                 self.notified.undelivered.insert(firing);
             }
 
@@ -170,7 +172,7 @@ impl Comparison<'_> {
             return Some("Alertmanager: some resolved");
         }
 
-        is_repeat_due(logged, self.flush, self.differences).then_some(REPEAT)
+        is_repeat_due(logged, self.flush, self.differences).then_some("Alertmanager: repeat")
     }
 
     /// Three switches send where Alertmanager does not.

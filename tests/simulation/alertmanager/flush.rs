@@ -54,11 +54,6 @@ impl Flush<'_> {
 }
 
 impl State {
-    /// Whether the alert is inhibited or silenced.
-    pub(super) fn mutes(&self, flush: &Flush<'_>, alert: &Alert, now: Wall) -> bool {
-        self.alerts.inhibit(&alert.labels, &flush.config.inhibit, now) || self.records.is_silenced(&alert.labels, now)
-    }
-
     pub(super) fn notified_mut(&mut self, flush: &Flush<'_>, index: usize) -> &mut Notified {
         self.notified.entry(flush.destination(index)).or_default()
     }
@@ -86,7 +81,7 @@ impl Alertmanager {
     }
 
     async fn flush_integration(&self, flush: &Flush<'_>, index: usize, batch: &Batch, muted: &BTreeSet<u64>) -> bool {
-        let is_done = self.notify(flush, index, batch.clone(), muted).await;
+        let is_done = self.notify(flush, index, batch, muted).await;
 
         let state = &mut *self.state.lock();
         let group = state.groups.get_mut(flush.id).expect("its task ends with it");

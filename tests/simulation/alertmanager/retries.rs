@@ -6,10 +6,10 @@ use std::{collections::BTreeSet, sync::Arc};
 use tokio::time::sleep;
 
 use super::{
-    Alert, Alertmanager,
+    Alertmanager,
     Difference::{CurrentContent, Retry429, ShortBackOff},
     Message, Refusal,
-    dedup::{Attempt, Due, REPEAT},
+    dedup::{Attempt, Due},
     flush::{Batch, Flush},
 };
 use crate::{
@@ -19,68 +19,31 @@ use crate::{
 
 const BACK_OFF_FIRST: Ms = 500;
 const BACK_OFF_MAX: Ms = 60 * SECOND;
-/// For [`CurrentContent`]: how soon suspended retries notice that the mute has ended.
-const MUTE_CHECK: Ms = 500;
 
 impl Alertmanager {
     /// Sends until the receiver has accepted all that the flush found due, or refuses for good.
-    pub(super) async fn notify(&self, flush: &Flush<'_>, index: usize, batch: Batch, muted: &BTreeSet<u64>) -> bool {
-        let mut due = self.dedup(flush, index, batch, Attempt::First);
-        let Some(Due { reason, batch: found }) = due.clone() else { return true };
-
-        let mut has_undelivered_repeat = reason == REPEAT;
-        let mut has_sent_firing = false;
+    pub(super) async fn notify(&self, flush: &Flush<'_>, index: usize, found: &Batch, muted: &BTreeSet<u64>) -> bool {
+        let mut due = self.dedup(flush, index, found.clone(), Attempt::First);
+        let unsilenced = self.unsilenced(found);
         let mut back_off = BACK_OFF_FIRST;
-        let mut was_suspended = false;
-        let mut is_early = false;
-        let mut has_refused_early = false;
-        let mut suspended = BTreeSet::new();
 
-        loop {
-            if let Some(Due { reason, batch }) = &due {
-                match self.attempt(flush, index, reason, batch, back_off).await {
-                    Ok(()) => {
-                        self.log(flush, index, batch);
-                        has_undelivered_repeat = false;
-                        has_sent_firing = batch.iter().any(|(_, fires)| *fires);
-                        due = None;
-                    }
-                    Err(refusal) if !refusal.retry && is_early => {
-                        has_refused_early = true;
-                        due = None;
-                    }
-                    Err(refusal) if !refusal.retry => return false,
-                    Err(_) => back_off = (back_off * 3 / 2).min(BACK_OFF_MAX),
-                }
-            }
-
-            if due.is_none() {
-                if !self.differences.has(CurrentContent)
-                    || !self.is_suspended(flush, index, &found, has_undelivered_repeat)
-                {
+        while let Some(Due { reason, batch }) = &due {
+            match self.attempt(flush, index, reason, batch, back_off).await {
+                Ok(()) => {
+                    self.log(flush, index, batch);
                     return true;
                 }
-                sleep(duration(MUTE_CHECK)).await;
+                Err(refusal) if !refusal.retry => return false,
+                Err(_) => back_off = (back_off * 3 / 2).min(BACK_OFF_MAX),
             }
 
             if self.differences.has(CurrentContent) {
-                self.forget_muted_ends(flush, index, &mut suspended);
-                let current = self.current_batch(flush, index, muted);
-                due = self.dedup(flush, index, current, Attempt::Retry);
-                // Once the flush has its message, later changes wait for the next one.
-                due.take_if(|due| has_sent_firing && !self.has_change_before(flush, index, &due.batch));
-
-                let is_suspended = self.is_suspended(flush, index, &found, has_undelivered_repeat);
-                is_early = (is_suspended || was_suspended)
-                    && due.as_ref().is_some_and(|due| self.has_only_later_changes(flush, index, &found, &due.batch));
-                if is_early {
-                    due.take_if(|due| {
-                        has_refused_early || !self.has_new_alert_beside_inhibited(flush, index, &due.batch)
-                    });
-                }
-                was_suspended = is_suspended;
+                let of_flush = self.still_of_flush(flush, found);
+                let current = self.current_batch(flush, index, &of_flush, muted);
+                due = self.dedup(flush, index, current, Attempt::Retry { unsilenced: &(&of_flush & &unsilenced) });
             }
         }
+        true
     }
 
     /// Makes one request. If it may be repeated, the back-off is waited too, which counts from the request's start.
@@ -117,86 +80,34 @@ impl Alertmanager {
         answer
     }
 
+    fn unsilenced(&self, batch: &Batch) -> BTreeSet<u64> {
+        let state = self.state.lock();
+        let unsilenced = batch.iter().filter(|(alert, _)| !state.records.is_silenced(&alert.labels, self.now()));
+        unsilenced.map(|(alert, _)| alert.hash).collect()
+    }
+
+    /// The alerts that the flush has `found`, and for which no later mute counts. That leaves out an end whose alert
+    /// fires again.
+    fn still_of_flush(&self, flush: &Flush<'_>, found: &Batch) -> BTreeSet<u64> {
+        let mut current = self.batch(flush.id);
+        current.retain(|(alert, fires)| found.iter().any(|(one, fired)| one.hash == alert.hash && (*fired || !fires)));
+        current.iter().map(|(alert, _)| alert.hash).collect()
+    }
+
     /// The alerts of a retry. Those that the flush found muted, or with which the group has started over, wait for
     /// the next flush.
-    fn current_batch(&self, flush: &Flush<'_>, index: usize, muted: &BTreeSet<u64>) -> Batch {
+    fn current_batch(&self, flush: &Flush<'_>, index: usize, of_flush: &BTreeSet<u64>, muted: &BTreeSet<u64>) -> Batch {
         let has_started_over = self.has_started_over(flush);
-        if has_started_over && flush.route.is_muted(self.now()) {
-            return Batch::new();
-        }
+        let is_quiet = has_started_over && flush.route.is_muted(self.now());
+        let unmuted = if is_quiet { Batch::new() } else { self.unmuted(flush, self.batch(flush.id)) };
 
-        let mut current = self.unmuted(flush, self.batch(flush.id));
+        let mut current = self.batch(flush.id);
         current.retain(|(alert, fires)| {
+            let passes = of_flush.contains(&alert.hash) || unmuted.iter().any(|(one, _)| one.hash == alert.hash);
             let is_in_group_wait = has_started_over && (*fires || alert.came_at > flush.at);
             let waits = is_in_group_wait || muted.contains(&alert.hash);
-            !waits || self.is_in_last_message(flush, index, alert)
+            passes && (!waits || self.is_in_last_message(flush, index, alert))
         });
         current
-    }
-
-    /// Whether a firing, an end or a repeat that the flush has `found` is undelivered, and was muted since.
-    fn is_suspended(&self, flush: &Flush<'_>, index: usize, found: &Batch, has_undelivered_repeat: bool) -> bool {
-        let state = self.state.lock();
-        let now = self.now();
-        let notified = &state.notified[&flush.destination(index)];
-
-        found.iter().any(|(alert, fired)| {
-            let fires = state.groups[flush.id].alerts[&alert.hash].ends_at > now;
-            let is_undelivered_firing = notified.undelivered.contains(&(flush.tick, alert.hash));
-            let is_undelivered_end = !fired && !fires && flush.sends_resolved(index) && notified.is_open(alert);
-            state.mutes(flush, alert, now)
-                && (is_undelivered_firing || is_undelivered_end || (has_undelivered_repeat && fires))
-        })
-    }
-
-    /// A firing that is over when its mute ends is no longer due. `suspended` has the alerts that were last seen muted.
-    fn forget_muted_ends(&self, flush: &Flush<'_>, index: usize, suspended: &mut BTreeSet<u64>) {
-        for (alert, fires) in self.batch(flush.id) {
-            let mut state = self.state.lock();
-            if state.mutes(flush, &alert, self.now()) {
-                suspended.insert(alert.hash);
-            } else if suspended.remove(&alert.hash) && !fires {
-                state.notified_mut(flush, index).undelivered.remove(&(flush.tick, alert.hash));
-            }
-        }
-    }
-
-    /// Whether the batch makes a message with no firing, end or repeat that the flush has `found`.
-    fn has_only_later_changes(&self, flush: &Flush<'_>, index: usize, found: &Batch, batch: &Batch) -> bool {
-        let is_repeat_due = self.is_repeat_due(flush, index);
-        let is_of_flush = |alert: &Alert, fires: bool| {
-            let is_repeated = is_repeat_due && self.is_in_last_message(flush, index, alert);
-            let notified = &self.state.lock().notified[&flush.destination(index)];
-            if fires {
-                is_repeated || notified.undelivered.contains(&(flush.tick, alert.hash))
-            } else {
-                notified.is_open(alert) && found.iter().any(|(end, fired)| end.hash == alert.hash && !fired)
-            }
-        };
-
-        let mut listed = batch.iter().filter(|(_, fires)| *fires || flush.sends_resolved(index)).peekable();
-        listed.peek().is_some() && !listed.any(|(alert, fires)| is_of_flush(alert, *fires))
-    }
-
-    /// Whether the batch has a firing that the receiver lacks, while an alert of the group is inhibited.
-    fn has_new_alert_beside_inhibited(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
-        let has_new = batch.iter().any(|(alert, fires)| *fires && !self.is_in_last_message(flush, index, alert));
-
-        let state = self.state.lock();
-        let mut members = state.groups[flush.id].alerts.values();
-        has_new && members.any(|alert| state.alerts.inhibit(&alert.labels, &flush.config.inhibit, self.now()))
-    }
-
-    /// Whether the receiver lacks a firing or an end of the batch that is older than the flush.
-    fn has_change_before(&self, flush: &Flush<'_>, index: usize, batch: &Batch) -> bool {
-        batch.iter().any(|(alert, fires)| {
-            if *fires {
-                let key = (flush.tick, alert.hash);
-                let is_undelivered = self.state.lock().notified[&flush.destination(index)].undelivered.contains(&key);
-                (alert.came_at <= flush.at || is_undelivered) && !self.is_in_last_message(flush, index, alert)
-            } else {
-                alert.ends_at <= flush.at && flush.sends_resolved(index)
-            }
-        })
     }
 }
