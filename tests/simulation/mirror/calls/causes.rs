@@ -18,7 +18,6 @@ use crate::{
 const STALE_END: &str = "Alertmanager's retry said \"resolved\" while an alert fired";
 const OLD_END: &str = "Alertmanager took the repeated end of an earlier firing for a resolution";
 const REPEATED_END: &str = "Alertmanager closed the incident of muted alerts with an end that an earlier flush had";
-const MUTED_END: &str = "Alertmanager retried a \"resolved\" into a mute";
 pub const HELD_END: &str = "Carillon held the end of an expired alert";
 pub const RELOAD: &str = "Carillon's flushes kept their times through a reload";
 const STARTS_OVER: &str = "Carillon's group started over while an integration failed";
@@ -41,9 +40,6 @@ impl Played<'_> {
         let is_retry = self.fails(pager, flushed_at);
         if is_retry && self.needs_incident(pager, closed_at) {
             return Some(STALE_END);
-        }
-        if is_retry && ends.iter().all(|alert| self.view(*alert, closed_at).is_muted) {
-            return Some(MUTED_END);
         }
         if ends.iter().any(|alert| self.has_old_end(*alert, flushed_at)) {
             return Some(OLD_END);
