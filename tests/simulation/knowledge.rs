@@ -12,6 +12,7 @@
 use std::ops::Range;
 
 use crate::{
+    flushes::TURNS,
     paths::{MARGIN, Process},
     process::{AHEAD_MAX, wall},
     receiver::{End, Request, Status},
@@ -262,7 +263,7 @@ impl Knowledge<'_> {
     }
 
     /// Silences of this alert when a request began: whether its sender could know of each. Acknowledgements count
-    /// unless they are `excused`.
+    /// unless they are `excused`. A silence does not count for the retries of the flush before it.
     pub fn of_silences(&self, id: usize, alert: usize, excused: bool) -> Vec<bool> {
         let decider = &self.requests[id];
         let at = decider.sent;
@@ -276,8 +277,23 @@ impl Knowledge<'_> {
             .filter(|silence| silence.acknowledged <= at && silence.requests_before <= id)
             .filter(|silence| clock < wall(silence.until))
             .filter(|silence| !(silence.is_ack && excused))
+            .filter(|silence| !self.retries_earlier_flush(id, alert, silence.acknowledged))
             .map(|silence| self.reaches(decider, silence.process, silence.acknowledged))
             .collect()
+    }
+
+    /// Whether the request can be a retry for `alert` of a flush before `since`. For that, the next flush must not be
+    /// over yet, and a request for the alert's group must have failed since the integration's last success.
+    fn retries_earlier_flush(&self, id: usize, alert: usize, since: Ms) -> bool {
+        let retry = &self.requests[id];
+        let group = self.facts.alerts[alert].group;
+        let is_for_group = |status: &Status| self.facts.alerts[status.alert].group == group;
+
+        let earlier = self.requests[..id].iter().rev();
+        let earlier =
+            earlier.filter(|one| one.integration == retry.integration && one.statuses.iter().any(is_for_group));
+        let mut failed = earlier.take_while(|one| one.end() != Some(End::Ok) || one.until() > retry.sent);
+        retry.sent <= since + self.scenario.group_interval + TURNS && failed.any(|one| one.end() != Some(End::Ok))
     }
 
     /// Whether the node could know what `from` has known since `since`.
