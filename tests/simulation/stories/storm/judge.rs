@@ -1,6 +1,6 @@
 //! Holds the receiver's record against the storm.
 //!
-//! An alert that ended under the mute must not arrive as firing afterwards, and any other must arrive once. Half of the
+//! Each alert must arrive once as firing, whatever the mute does, and not after its "resolved". Half of the
 //! backlog must arrive within the time that the rate limit needs for all groups, plus [`BACKLOG_WITHIN`]. The requests
 //! may be [`REQUESTS_FACTOR`] times as many as Alertmanager's back-off makes on each node.
 
@@ -23,31 +23,23 @@ fn arrivals(requests: &[Request], group: usize) -> impl Iterator<Item = f64> {
     requests.iter().filter(move |one| one.group == group && one.is_firing && one.is_accepted).map(|one| one.at)
 }
 
-fn ends_muted(storm: &Storm, group: usize) -> bool {
-    storm.mute.as_ref().is_some_and(|mute| mute.during.contains(&storm.alerts[group].end))
+fn false_firings(_: &Storm, requests: &[Request]) -> Option<String> {
+    let mut ends = requests.iter().filter(|one| one.is_accepted && !one.is_firing);
+    let end = ends.find(|end| arrivals(requests, end.group).any(|at| at > end.at))?;
+    Some(format!("FALSE: group {} came as firing after its \"resolved\"", end.group))
 }
 
-fn false_firings(storm: &Storm, requests: &[Request]) -> Option<String> {
-    let comes_after_end = |group: usize| arrivals(requests, group).any(|at| at > storm.alerts[group].end as f64);
-    let count = (0..GROUPS).filter(|group| ends_muted(storm, *group) && comes_after_end(*group)).count();
-    (count > 0).then(|| format!("FALSE: {count} alerts came as firing after they had ended under the mute"))
-}
-
-fn lost_or_repeated(storm: &Storm, requests: &[Request]) -> Option<String> {
-    let is_wrong = |group: &usize| !ends_muted(storm, *group) && arrivals(requests, *group).count() != 1;
-    let count = (0..GROUPS).filter(is_wrong).count();
+fn lost_or_repeated(_: &Storm, requests: &[Request]) -> Option<String> {
+    let count = (0..GROUPS).filter(|group| arrivals(requests, *group).count() != 1).count();
     (count > 0).then(|| format!("NOT ONCE: {count} alerts were lost or repeated"))
 }
 
-/// Only the time counts in which the service is up and nothing is muted.
+/// Only the time counts in which the service is up.
 fn slow_backlog(storm: &Storm, requests: &[Request]) -> Option<String> {
     let mut delays = Vec::new();
-    for group in (0..GROUPS).filter(|group| !ends_muted(storm, *group)) {
+    for group in 0..GROUPS {
         let due = storm.back_at.max(storm.alerts[group].start + FIRST_FLUSH) as f64;
-        let arrived = arrivals(requests, group).next().unwrap_or(f64::INFINITY);
-        let mute = storm.mute.as_ref().map_or(0..0, |mute| mute.during.clone());
-        let muted_for = (arrived.min(mute.end as f64) - due.max(mute.start as f64)).max(0.0);
-        delays.push(arrived - due - muted_for);
+        delays.push(arrivals(requests, group).next().unwrap_or(f64::INFINITY) - due);
     }
 
     delays.sort_by(f64::total_cmp);
