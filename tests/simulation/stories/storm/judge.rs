@@ -3,19 +3,30 @@
 //! Each alert must arrive once as firing, whatever the mute does, and not after its "resolved". Half of the
 //! backlog must arrive within the time that the rate limit needs for all groups, plus [`BACKLOG_WITHIN`]. The requests
 //! may be [`REQUESTS_FACTOR`] times as many as Alertmanager's back-off makes on each node.
+//!
+//! A refused login is tried only [`LOGINS`] times, so an alert may wait for its second flush, and be over by then.
 
-use super::{FIRST_FLUSH, GROUPS, Storm, service::Request};
+use super::{
+    FIRST_FLUSH, GROUPS, SECOND_FLUSH, Storm,
+    service::{Kind, Request},
+};
 
 /// After an outage, three Alertmanagers have delivered most groups within so many seconds.
 const BACKLOG_WITHIN: f64 = 15.0;
 /// Carillon may make so many requests for each of Alertmanager's.
 const REQUESTS_FACTOR: f64 = 1.5;
 
+/// How often the nodes together try a refused password for one flush.
+const LOGINS: usize = 3;
+
+type Check = fn(&Storm, &[Request]) -> Option<String>;
+
 pub fn harms(storm: &Storm, requests: &[Request]) -> Vec<String> {
-    [false_firings, lost_or_repeated, slow_backlog, too_many_requests]
-        .iter()
-        .filter_map(|check| check(storm, requests))
-        .collect()
+    let checks: &[Check] = match storm.kind {
+        Kind::Login => &[false_firings, late_after_refused_login, wrong_number_of_logins],
+        _ => &[false_firings, lost_or_repeated, slow_backlog, too_many_requests],
+    };
+    checks.iter().filter_map(|check| check(storm, requests)).collect()
 }
 
 /// When the service accepted the group as firing.
@@ -59,6 +70,32 @@ fn too_many_requests(storm: &Storm, requests: &[Request]) -> Option<String> {
     let ours = requests.len();
     (ours as f64 > REQUESTS_FACTOR * theirs as f64)
         .then(|| format!("MANY: {ours} requests for Alertmanager's {theirs}"))
+}
+
+fn late_after_refused_login(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let is_wrong = |group: &usize| {
+        let life = &storm.alerts[*group];
+        match arrivals(requests, *group).collect::<Vec<_>>()[..] {
+            [] => life.end == u64::MAX,
+            [at] => at > (life.start + SECOND_FLUSH) as f64 + BACKLOG_WITHIN,
+            _ => true,
+        }
+    };
+    let count = (0..GROUPS).filter(is_wrong).count();
+    (count > 0).then(|| format!("NOT ONCE: {count} alerts were lost, late or repeated"))
+}
+
+/// Only a success before the second flush ends a group's logins early.
+fn wrong_number_of_logins(storm: &Storm, requests: &[Request]) -> Option<String> {
+    let is_wrong = |group: &usize| {
+        let is_first =
+            |one: &&Request| one.group == *group && one.at < (storm.alerts[*group].start + SECOND_FLUSH) as f64;
+        let refused = requests.iter().filter(is_first).filter(|one| !one.is_accepted).count();
+        let has_succeeded = requests.iter().filter(is_first).any(|one| one.is_accepted);
+        refused > LOGINS || (refused < LOGINS && !has_succeeded)
+    };
+    let count = (0..GROUPS).filter(is_wrong).count();
+    (count > 0).then(|| format!("LOGINS: {count} groups did not try the password {LOGINS} times"))
 }
 
 /// How often one Alertmanager offers a message that is refused for so many seconds, with the attempt that succeeds.

@@ -28,14 +28,15 @@ pub struct Relay {
 }
 
 pub struct Attempt {
-    /// How long after the attempt's start the server had each mail.
+    /// How long after the attempt's start the server had each mail, or refused a login.
     pub mails: Vec<Duration>,
     pub took: Duration,
     pub result: Result<Receipt, NotifyError>,
 }
 
 impl Relay {
-    pub fn start() -> Relay {
+    /// With `has_login`, it is the password that the server refuses in an outage.
+    pub fn start(has_login: bool) -> Relay {
         let (orders, ordered) = mpsc::channel();
         let (done, attempts) = mpsc::channel();
         let work = async move {
@@ -48,7 +49,7 @@ impl Relay {
             });
 
             for (notification, refuses_for) in ordered {
-                done.send(attempt(&*integration, &listener, &notification, refuses_for).await).unwrap();
+                done.send(attempt(&*integration, &listener, &notification, refuses_for, has_login).await).unwrap();
             }
         };
 
@@ -69,7 +70,8 @@ fn integration(listener: &TcpListener) -> Box<dyn Notifier> {
     let server = listener.local_addr().unwrap();
     let file = format!(
         "route: {{receiver: r}}\nreceivers: [{{name: r, email_configs: \
-         [{{to: a@example.org, from: b@example.org, smarthost: '{server}', require_tls: false, html: text}}]}}]"
+         [{{to: a@example.org, from: b@example.org, smarthost: '{server}', require_tls: false, html: text, \
+         auth_username: b, auth_password: secret}}]}}]"
     );
     let config = config::parse(&file, "/".as_ref(), &Default::default()).unwrap().config;
 
@@ -84,12 +86,18 @@ async fn attempt(
     listener: &TcpListener,
     notification: &Notification,
     refuses_for: Duration,
+    has_login: bool,
 ) -> Attempt {
     let began = Clock::system().monotonic();
     let mut mails = Vec::new();
     let server = async {
         loop {
             let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            stream.write_all(b"220 here\r\n").await.unwrap();
+            if has_login && !log_in(&mut stream, !refuses_for.is_zero()).await {
+                mails.push(Duration::ZERO);
+                continue;
+            }
             read_mail(&mut stream).await;
 
             let after = began.elapsed();
@@ -107,9 +115,19 @@ async fn attempt(
     Attempt { mails, took: began.elapsed(), result }
 }
 
+/// Leads the dialogue up to the answer to the password, and returns whether that was accepted.
+async fn log_in(stream: &mut BufReader<TcpStream>, is_refused: bool) -> bool {
+    line(stream).await;
+    stream.write_all(b"250-here\r\n250 AUTH PLAIN\r\n").await.unwrap();
+
+    assert!(line(stream).await.starts_with("AUTH PLAIN "));
+    let reply = if is_refused { "535 5.7.8 wrong password\r\n" } else { "235 welcome\r\n" };
+    stream.write_all(reply.as_bytes()).await.unwrap();
+    !is_refused
+}
+
 /// Leads the dialogue up to the end of the mail's text.
 async fn read_mail(stream: &mut BufReader<TcpStream>) {
-    stream.write_all(b"220 here\r\n").await.unwrap();
     while line(stream).await != "DATA\r\n" {
         stream.write_all(b"250 ok\r\n").await.unwrap();
     }

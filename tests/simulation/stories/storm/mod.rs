@@ -15,6 +15,7 @@ use crate::chance::Rng;
 
 const GROUPS: usize = 50;
 const FIRST_FLUSH: u64 = 30;
+const SECOND_FLUSH: u64 = 330;
 /// The second flush and its retries are over by then.
 const END: u64 = 600;
 
@@ -51,7 +52,7 @@ impl Storm {
         let rng = &mut Rng::new(seed, 1);
         let nodes = if seed.is_multiple_of(2) { 1 } else { 3 };
         let kind = Kind::ALL[(seed / 2) as usize % Kind::ALL.len()];
-        let has_outage = kind == Kind::Mail || rng.chance(80);
+        let has_outage = matches!(kind, Kind::Mail | Kind::Login) || rng.chance(80);
         let back_at = FIRST_FLUSH + if has_outage { rng.between(30, 150) } else { 0 };
 
         let from = rng.between(45, 120);
@@ -113,10 +114,13 @@ impl Storm {
 
 #[test]
 fn retries_hold_in_a_storm() {
-    super::check_seeds(8, |seed| {
+    super::check_seeds(10, |seed| {
         let storm = Storm::drawn(seed);
         let Storm { nodes, kind, back_at, mute, .. } = &storm;
         let described = |harm| format!("{harm} ({nodes} nodes, {kind:?}, back at {back_at}, {mute:?})");
-        judge::harms(&storm, &storm.play(seed)).into_iter().map(described).collect()
+
+        let requests = storm.play(seed);
+        crate::record::write(&format!("storm-{seed}"), &requests);
+        judge::harms(&storm, &requests).into_iter().map(described).collect()
     });
 }

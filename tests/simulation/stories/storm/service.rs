@@ -16,28 +16,31 @@ pub enum Kind {
     Chat { messages: usize, seconds: u32 },
     /// In an outage it reads each mail, and answers 550.
     Mail,
+    /// A mail server that refuses the password in an outage.
+    Login,
 }
 
 impl Kind {
     /// The chats have the limits of Slack, Discord and Teams.
-    pub const ALL: [Kind; 4] = [
+    pub const ALL: [Kind; 5] = [
         Kind::Chat { messages: 1, seconds: 1 },
         Kind::Chat { messages: 5, seconds: 2 },
         Kind::Chat { messages: 4, seconds: 1 },
         Kind::Mail,
+        Kind::Login,
     ];
 
     /// How long the limit needs for so many messages.
     pub fn seconds_for(self, count: usize) -> f64 {
         match self {
             Kind::Chat { messages, seconds } => count as f64 / messages as f64 * f64::from(seconds),
-            Kind::Mail => 0.0,
+            Kind::Mail | Kind::Login => 0.0,
         }
     }
 }
 
-/// One HTTP request, or one mail.
-#[derive(Clone, Copy)]
+/// One HTTP request, one mail, or one refused login.
+#[derive(Clone, Copy, Debug)]
 pub struct Request {
     pub at: f64,
     pub group: usize,
@@ -80,7 +83,8 @@ impl Service {
 
     fn mail(&self, request: Request, notification: &Notification) -> Answer {
         let refuses_for = Duration::from_secs_f64((self.back_at - request.at).max(0.0));
-        let attempt = self.relay.lock().get_or_insert_with(Relay::start).attempt(notification, refuses_for);
+        let start = || Relay::start(self.kind == Kind::Login);
+        let attempt = self.relay.lock().get_or_insert_with(start).attempt(notification, refuses_for);
 
         for after in attempt.mails {
             let at = request.at + after.as_secs_f64();
@@ -100,7 +104,7 @@ impl Notifier for Service {
         };
         let (took, result) = match self.kind {
             Kind::Chat { messages, seconds } => self.chat(request, messages, seconds),
-            Kind::Mail => self.mail(request, notification),
+            Kind::Mail | Kind::Login => self.mail(request, notification),
         };
 
         Box::pin(async move {
