@@ -200,21 +200,21 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
     }
 
-    /// Picks the retry time of `job`, a failed notification whose group has no unmuted firing alert. The time is `at`
-    /// or later, so that an integration's retries of this kind are at least [`PROBE_GAP`] apart.
+    /// Returns the earliest retry time for a failed notification whose group has no unmuted firing alert, so that an
+    /// integration's retries of this kind are at least [`PROBE_GAP`] apart. `None` if there is no other such retry.
     ///
     /// A receiver that is down for days thus gets few requests, however many notifications wait. After the first
     /// success, all are retried at once.
-    pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) -> Instant {
-        let state = self.states.entry(integration_key.clone()).or_default();
-        let turn = match state.last_probe {
-            Some(last) if !state.probing.is_empty() => at.max(last + PROBE_GAP),
-            _ => at,
-        };
+    pub fn probe_turn(&self, integration_key: &IntegrationKey) -> Option<Instant> {
+        let state = self.states.get(integration_key).filter(|state| !state.probing.is_empty())?;
+        Some(state.last_probe? + PROBE_GAP)
+    }
 
+    /// Records that `job` has taken a turn for its retry at `at`: see [`Self::probe_turn`].
+    pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) {
+        let state = self.states.entry(integration_key.clone()).or_default();
         state.probing.insert(job.clone());
-        state.last_probe = Some(turn);
-        turn
+        state.last_probe = Some(at);
     }
 
     /// Stops spacing out the retries of the notification `job`, for example because its group fires again. Returns

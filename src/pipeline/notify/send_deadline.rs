@@ -8,6 +8,8 @@
 //! * a log entry which shows that the notification was sent;
 //! * another process's request in flight, and the retries of a peer that got the alert from its sender;
 //! * the group's own backoff, a service's rate limit, and the wait for memory for a large message;
+//! * a new `group_wait`, if the group has started over after a request without an answer;
+//! * the turns of nodes that go first: those that got the post, and Alertmanagers that have been notifying the group;
 //! * the search for peers by a node that started without state;
 //! * one more wait after the process was paused.
 
