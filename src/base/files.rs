@@ -7,6 +7,8 @@ use std::{
     path::Path,
 };
 
+use super::encoding;
+
 /// The maximum size of a configuration file, in MiB. For comparison, 5,000 receivers with their routes take 1 MB, or
 /// 30 MB if each has its certificates inline.
 const CONFIG_MIB_MAX: u64 = 64;
@@ -25,9 +27,9 @@ pub fn read_config(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 /// Reads a configuration file as text.
 ///
 /// # Errors
-/// Fails if [`read_config`] does, or if the file is not UTF-8.
+/// Fails if [`read_config`] does, or if the file has invalid bytes.
 pub fn read_config_text(path: impl AsRef<Path>) -> io::Result<String> {
-    io::read_to_string(read_config(path)?.as_slice())
+    encoding::text_of(&read_config(path)?).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
 /// Reads all of `file`, or returns `None` if it has more than `bytes_max` bytes.

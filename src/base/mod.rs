@@ -10,6 +10,7 @@ pub mod allocator;
 pub(crate) mod blocking;
 pub mod clock;
 pub mod durations;
+pub(crate) mod encoding;
 pub(crate) mod files;
 pub mod host_port;
 pub mod logging;

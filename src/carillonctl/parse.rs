@@ -14,9 +14,8 @@ use crate::{
         Labels,
         matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
     },
-    base::clock::delta,
+    base::{clock::delta, encoding::any_text},
     go::text::{parse_prometheus_duration, quote},
-    net::settings::encoding::any_text,
     template::layout,
 };
 
@@ -98,7 +97,7 @@ pub fn silence_duration(text: &str) -> Result<TimeDelta, CtlError> {
     if duration.is_zero() { Err(CtlError::NoDuration) } else { Ok(delta(duration)) }
 }
 
-/// Reads a text file in UTF-8, UTF-16 or Windows-1252, and removes any byte order mark.
+/// Reads a text file. Invalid bytes become U+FFFD.
 ///
 /// # Errors
 /// The file cannot be read.

@@ -8,12 +8,11 @@ use std::{
 };
 
 use crate::{
-    base::files,
+    base::{encoding::any_text, files},
     go::yaml::{
         Tree,
         decode::{Context, Decode as _, Decoder},
     },
-    net::settings::encoding::any_text,
 };
 
 /// The paths of the user's settings files, relative to the home directory.

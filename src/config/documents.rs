@@ -19,7 +19,7 @@ pub fn first_unread(text: &str) -> Option<usize> {
 }
 
 fn has_marker(text: &str) -> bool {
-    text.split(['\n', '\r', '\u{feff}']).any(|line| line.starts_with("---") || line.starts_with("..."))
+    text.split(['\n', '\r']).any(|line| line.starts_with("---") || line.starts_with("..."))
 }
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
         other => return other,
     };
 
-    let lines = Vec::from_iter(file.trim_start_matches('\u{feff}').lines());
+    let lines = Vec::from_iter(file.lines());
     let places = if lines.iter().any(|line| line.contains(is_invisible)) { places(file) } else { Vec::new() };
     let mut first = None;
     for fault in &mut faults {

@@ -41,12 +41,15 @@ use md5::{Digest as _, Md5};
 
 use crate::{
     alert::matcher::ParseMode,
-    base::files,
+    base::{
+        encoding::{self, NotText},
+        files,
+    },
     go::yaml::{
         FAULTS_MAX, Fault, SyntaxError, Tree,
         decode::{Context, Decode as _, Decoder, Stop, Structure as _},
     },
-    net::settings::{HttpConfig, client::http_config, encoding, http::Http},
+    net::settings::{HttpConfig, client::http_config, http::Http},
 };
 use environment::{Environment, Expansion};
 use extra::ExtraFile;
@@ -113,8 +116,8 @@ pub enum ConfigError {
     },
     #[error("open {}: {source}", path.display())]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("{}: not UTF-8 at byte {at}", path.display())]
-    NoText { path: PathBuf, at: usize },
+    #[error("{}: {source}", path.display())]
+    NoText { path: PathBuf, source: NotText },
     /// The errors in `--config.extra-file` as one text, each with its file, line and key.
     #[error("{0}")]
     Extra(String),
@@ -139,11 +142,17 @@ impl From<SyntaxError> for ConfigError {
 /// # Errors
 /// The file cannot be read, or is refused.
 pub fn load(path: &Path, options: &LoadOptions) -> Result<Loaded, ConfigError> {
-    let text = read(path)?;
+    let (bytes, text) = read_bytes_and_text(path)?;
     let dir = path.parent().unwrap_or(Path::new(""));
     let may_name_variable: places::Choice = |_, value| value.contains('$');
     let (loaded, places) = parse_with_places(&text, dir, options, may_name_variable);
     let mut loaded = loaded?;
+
+    // Alertmanager hashes the file's bytes, and its alerts are taken over only if the two hashes agree.
+    loaded.main_hash = hash(&bytes, &loaded.expansion);
+    if options.extra_file.is_none() {
+        loaded.hash = loaded.main_hash;
+    }
 
     loaded.secret_files = Arc::new(loaded.secret_files.checked_at_load());
     loaded.absent_files = secret_files::warnings(&loaded.secret_files.unusable());
@@ -166,8 +175,13 @@ fn unread_document(path: &Path, text: &str) -> Option<String> {
 /// # Errors
 /// The file cannot be read, or is not valid text.
 pub fn read(path: &Path) -> Result<String, ConfigError> {
+    read_bytes_and_text(path).map(|(_, text)| text)
+}
+
+fn read_bytes_and_text(path: &Path) -> Result<(Vec<u8>, String), ConfigError> {
     let bytes = files::read_config(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-    encoding::text_of(bytes).map_err(|at| ConfigError::NoText { path: path.to_owned(), at })
+    let text = encoding::text_of(&bytes).map_err(|source| ConfigError::NoText { path: path.to_owned(), source })?;
+    Ok((bytes, text))
 }
 
 /// Parses and validates the configuration `text`. Relative paths in it are resolved against `dir`.
@@ -324,7 +338,7 @@ fn decode(
     Ok(Loaded {
         config: Arc::new(config),
         original: dump::masked_text(file, expansion).into(),
-        hash: extra.map_or(main_hash, |extra| hash(&[text, &extra.text].concat(), expansion)),
+        hash: extra.map_or(main_hash, |extra| hash([text, &extra.text].concat(), expansion)),
         main_hash,
         refused_by_alertmanager,
         content_hash,
@@ -338,7 +352,7 @@ fn decode(
 
 /// Computes the value of `alertmanager_config_hash` from the configuration `text` and the values that environment
 /// variables were substituted into. It is the first six bytes of their MD5, little-endian.
-fn hash(text: &str, expansion: &Expansion) -> u64 {
+fn hash(text: impl AsRef<[u8]>, expansion: &Expansion) -> u64 {
     let add = |digest: Md5, value: &str| digest.chain_update([0]).chain_update(value);
     let digest = expansion.values().fold(Md5::new_with_prefix(text), add).finalize();
     digest.iter().take(6).rev().fold(0, |hash, byte| hash << 8 | u64::from(*byte))

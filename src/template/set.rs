@@ -21,7 +21,10 @@ use super::{
     },
     functions,
 };
-use crate::{alert::Labels, base::files};
+use crate::{
+    alert::Labels,
+    base::{encoding, files},
+};
 
 /// The files with the built-in templates: for plain texts, the mail body and chat messages.
 const SHIPPED: [(&str, &str); 3] = [
@@ -80,7 +83,7 @@ impl Set {
         let bytes = files::read_config(path)
             .map_err(|error| TemplateError::new(format!("open {}: {error}", path.display())))?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        self.add(&name, &String::from_utf8_lossy(&bytes))
+        self.add(&name, &encoding::any_text(&bytes))
     }
 
     pub fn is_shipped(&self, name: &str) -> bool {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::{loading::template_places, note::Note};
 use crate::{
-    base::files,
+    base::{encoding, files},
     config::{Loaded, places::Place},
     template::{self, Templates},
 };
@@ -41,7 +41,7 @@ fn of_files(pattern: PathBuf, place: &Place) -> Vec<Note> {
     for file in Templates::files(&[pattern]) {
         // Loading the templates reports a file that cannot be read.
         let bytes = files::read_config(&file).unwrap_or_default();
-        let source = String::from_utf8_lossy(&bytes);
+        let source = encoding::any_text(&bytes);
 
         let outcome = format!("will not load {}", file.display());
         notes.extend(note(place, &source, &outcome));

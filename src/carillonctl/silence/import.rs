@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::update::posted;
 use crate::{
+    base::encoding::any_text,
     carillonctl::{
         args::SilenceImportArgs,
         context::Context,
@@ -17,7 +18,6 @@ use crate::{
         server::Server,
         terminal::{self, Progress},
     },
-    net::settings::encoding::any_text,
 };
 
 pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {

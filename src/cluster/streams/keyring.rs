@@ -60,8 +60,7 @@ impl SecretKey {
     pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let key = |line: &str| {
-            let is_none = line.trim_start_matches('\u{feff}').eq_ignore_ascii_case("none");
-            if is_none { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
+            if line.eq_ignore_ascii_case("none") { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
         };
         let keys = lines.map(key).collect::<Result<Vec<_>, _>>()?;
 
@@ -231,7 +230,7 @@ mod tests {
         };
 
         assert_eq!(modes("none"), (false, true, false));
-        assert_eq!(modes("\u{feff}None\r\n0123456789abcdef\r\n"), (false, true, true));
+        assert_eq!(modes("None\r\n0123456789abcdef\r\n"), (false, true, true));
         assert_eq!(modes("0123456789abcdef\nnone"), (true, true, true));
         assert_eq!(modes("0123456789abcdef\n# none"), (true, false, true));
     }

@@ -13,7 +13,7 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
-    base::files,
+    base::{encoding, files},
     cluster::network::Stream,
     net::{
         tls::{self, Identity, RefusalLog, Roots, ServerName, Trust, Versions, alpn},
@@ -81,7 +81,7 @@ impl ClusterTls {
     /// Fails if a file cannot be read or is invalid. The message names the file or the section.
     pub fn load(path: &Path) -> Result<Self, TlsFileError> {
         let bytes = files::read_config(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
-        let file: TlsFile = crate::go::yaml::from_str(&crate::net::settings::encoding::any_text(&bytes))
+        let file: TlsFile = crate::go::yaml::from_str(&encoding::any_text(&bytes))
             .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
 
         let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));

@@ -173,7 +173,7 @@ fn is_destination(key: &str) -> bool {
 
 fn content_of(key: &str) -> Content {
     match key {
-        "ca_file" | "cert_file" | "key_file" => Content::Pem,
+        "ca_file" | "cert_file" | "key_file" | "client_certificate_key_file" => Content::Pem,
         _ if key.ends_with("url_file") => Content::Url,
         _ => Content::Text,
     }

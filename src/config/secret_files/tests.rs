@@ -45,7 +45,7 @@ fn each_kind_of_unusable_file_loads_and_is_named() {
         ("DIR/empty", "is empty"),
         ("DIR/blank", "is empty"),
         ("/dev/null", "is empty"),
-        ("DIR/binary", "not valid UTF-8"),
+        ("DIR/binary", "not valid UTF-8 in line 1"),
         // This key's relative paths start at the working directory.
         ("good", "No such file or directory (os error 2)"),
     ];

@@ -25,7 +25,7 @@ const DEPTH_MAX: usize = 100;
 /// The text is not YAML or does not fit `T`. The error has the line and the reason. It quotes no text value, because
 /// that may be a secret.
 pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
-    let tree = Tree::parse(text.trim_start_matches('\u{feff}'))?;
+    let tree = Tree::parse(text)?;
     let Some(id) = tree.root() else { return from_str("{}") };
     T::deserialize(Node { tree: &tree, id, depth: 0, steps: &Cell::new(0) })
 }
@@ -246,7 +246,7 @@ mod tests {
     fn a_file_is_read_however_it_is_written() {
         for text in [
             "on: yes\ncount: 3\nnames: [010, no]",
-            "\u{feff}---\r\non: 'True'\r\ncount: \"3\"\r\nnames: ['010', !!binary bm8=]\r\n---\r\n",
+            "---\r\non: 'True'\r\ncount: \"3\"\r\nnames: ['010', !!binary bm8=]\r\n---\r\n",
             "count: 3\n<<: [{on: true, count: 1}, {on: false, names: [010, no]}]",
         ] {
             assert_eq!(

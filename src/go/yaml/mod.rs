@@ -108,9 +108,9 @@ fn strip_document_marker(line: &str) -> Option<&str> {
     stands_alone.then_some(rest)
 }
 
-/// Whether the line has more than a byte order mark, spaces, and a comment or a directive.
+/// Whether the line has more than spaces, and a comment or a directive.
 fn is_content(line: &str) -> bool {
-    let text = line.trim_start_matches('\u{feff}').trim_start();
+    let text = line.trim_start();
     !text.is_empty() && !text.starts_with(['#', '%'])
 }
 

@@ -19,7 +19,7 @@ use super::{
     auth::sensitive,
     error::{ErrorKind, Failure, HttpConfigError},
     jwt,
-    secret::read_secret,
+    secret::{read_secret, read_signing_key},
 };
 use crate::{
     go::url::query_escape,
@@ -127,7 +127,8 @@ impl TokenSource {
         let Some(source) = source else { return Ok(String::new()) };
 
         let unreadable = |error| Failure::new(ErrorKind::Secret, format!("unable to read {what}: {error}"));
-        read_secret(source).await.map_err(unreadable)
+        let read = if self.config.jwt.is_some() { read_signing_key(source).await } else { read_secret(source).await };
+        read.map_err(unreadable)
     }
 
     async fn fetch_with_secret(&self, state: &mut State, secret: &str) -> Result<Token, Failure> {

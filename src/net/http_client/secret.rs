@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use super::error::io_text;
 use crate::{
-    base::files,
-    net::settings::{SecretSource, TextSource, encoding},
+    base::{encoding, files},
+    net::settings::{SecretSource, TextSource},
 };
 
 /// The maximum size of a file with a secret, a key or a certificate bundle.
@@ -47,8 +47,23 @@ pub fn read_secret_now(source: &SecretSource) -> Result<String, SecretError> {
 /// # Errors
 /// The file cannot be read, is too large or is not UTF-8.
 pub async fn read_text_file(path: &Path) -> Result<String, SecretError> {
+    on_blocking_thread(path, read_blocking).await
+}
+
+/// Like [`read_secret`], but for a private key, whose file is read as by [`read_pem_file`].
+pub(super) async fn read_signing_key(source: &SecretSource) -> Result<String, SecretError> {
+    match source {
+        SecretSource::Inline(secret) => Ok(secret.0.as_ref().to_owned()),
+        SecretSource::File(path) => on_blocking_thread(path, read_pem_file).await.map(|text| text.trim().to_owned()),
+    }
+}
+
+async fn on_blocking_thread(
+    path: &Path,
+    read: fn(&Path) -> Result<String, SecretError>,
+) -> Result<String, SecretError> {
     let owned = path.to_owned();
-    match tokio::task::spawn_blocking(move || read_blocking(&owned)).await {
+    match tokio::task::spawn_blocking(move || read(&owned)).await {
         Ok(result) => result,
         Err(_) => Err(SecretError { path: path.to_owned(), reason: "interrupted".to_owned() }),
     }
@@ -56,10 +71,8 @@ pub async fn read_text_file(path: &Path) -> Result<String, SecretError> {
 
 /// The blocking form of [`read_text_file`].
 pub(super) fn read_blocking(path: &Path) -> Result<String, SecretError> {
-    let invalid = |_| SecretError { path: path.to_owned(), reason: "not valid UTF-8".to_owned() };
-    let text = encoding::text_of(read_bytes(path)?).map_err(invalid)?;
-    // Some editors add a byte order mark.
-    Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
+    encoding::text_of(&read_bytes(path)?)
+        .map_err(|error| SecretError { path: path.to_owned(), reason: error.to_string() })
 }
 
 /// Reads the PEM file at `path`. It need not be UTF-8, because its comments may have any encoding.

@@ -2,7 +2,6 @@
 
 mod checks;
 pub mod client;
-pub mod encoding;
 pub mod http;
 pub mod paths;
 mod secret;

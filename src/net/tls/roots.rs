@@ -11,7 +11,7 @@ use openssl::x509::X509;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
 use super::fields::Fields;
-use crate::{base::files::read_config, net::settings::encoding};
+use crate::base::{encoding, files::read_config};
 
 /// The paths at which distributions keep their CA bundle.
 const SYSTEM_FILES: [&str; 6] = [

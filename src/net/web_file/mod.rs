@@ -21,7 +21,7 @@ pub(crate) use server_section::{ServerSection, ServerTls};
 pub(crate) use settings::{Settings, TlsSettings};
 pub(crate) use tls::Acceptor;
 
-use crate::{base::files, net::settings::encoding};
+use crate::base::{encoding, files};
 
 /// The web configuration file, or a file that it names, is unreadable or invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,8 +127,8 @@ impl WebFile {
             _ => WebFileError::read(&self.path, &error),
         })?;
 
-        let no_text = |at| WebFileError::setting(format!("{}: not UTF-8 at byte {at}", self.path.display()));
-        let text = encoding::text_of(bytes).map_err(no_text)?;
+        let no_text = |error| WebFileError::setting(format!("{}: {error}", self.path.display()));
+        let text = encoding::text_of(&bytes).map_err(no_text)?;
         Settings::parse(&text, &self.path)
     }
 }

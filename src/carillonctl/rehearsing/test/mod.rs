@@ -23,6 +23,7 @@ use self::{
 };
 use super::{effects::some_of, wording::length};
 use crate::{
+    base::encoding::any_text,
     carillonctl::{
         args::{Output, existing_file},
         configuration::{loading, note::Note},
@@ -32,7 +33,6 @@ use crate::{
     },
     config::Loaded,
     go::{re2, yaml},
-    net::settings::encoding::any_text,
 };
 
 const FILE_BYTES_MAX: u64 = 4 << 20;

@@ -202,10 +202,12 @@ async fn a_refused_token_request_sends_nothing_and_shows_no_secret() {
 const RSA_KEY: &str = include_str!("rsa-test-key.pem");
 
 #[tokio::test]
-async fn the_jwt_grant_signs_its_assertion() {
+async fn the_jwt_grant_signs_its_assertion_with_a_key_whose_comment_has_any_encoding() {
     let server = token_server().await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, [b"# Z\xfcrich\n", RSA_KEY.as_bytes()].concat()).unwrap();
     let jwt = OAuth2Jwt {
-        key: Some(SecretSource::Inline(secret(RSA_KEY))),
+        key: Some(SecretSource::File(file.path().to_owned())),
         key_id: "k1".to_owned(),
         algorithm: "RS384".to_owned(),
         iss: String::new(),
