@@ -31,7 +31,7 @@ use super::{
     dial::Dialer,
     dry_run::{self, DryRun},
     error::{ErrorKind, Failure, HttpConfigError, HttpError, io_text},
-    hop::{Hop, asks_for_login, is_script_output, keeps_body, resolve},
+    hop::{Hop, asks_for_login, exposes_body, is_script_output, keeps_body, resolve},
     pool::{InFlight, Key, Lease, Pool, Sender},
     proxy::{Proxies, ProxyKind, ProxyServer, basic},
     target::Target,
@@ -261,13 +261,15 @@ impl Inner {
         let mut current_url = Cow::Borrowed(url);
         let mut hop = Hop { target, method: method.clone(), headers, body, trusted: true };
         let mut body_sent_to = None;
+        let mut is_withheld = false;
         let mut visited = Vec::new();
 
         for _ in 0..REQUESTS_MAX {
             let (response, sent_secrets, lease) = self.send_hop(&hop, sent).await?;
             let lost = body_sent_to.as_ref().map(|body_sent_to: &Target| DroppedBody {
                 host: hop.target.host.clone(),
-                is_elsewhere: !body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host),
+                is_elsewhere: is_withheld
+                    || (!body_sent_to.is_same_server(&hop.target) && !is_script_output(&hop.target.host)),
             });
             let unread = UnreadResponse { response, sent_secrets, lease, lost };
 
@@ -286,6 +288,8 @@ impl Inner {
             let origin = origin.get_or_insert_with(|| hop.target.host.clone());
             if !keeps_body && !hop.body.is_empty() {
                 body_sent_to = Some(hop.target.clone());
+                // The message is then lost, even if a later redirect leads back to this server.
+                is_withheld = exposes_body(status, &visited, &next);
             }
             hop = hop.follow(next, keeps_body, origin);
             self.discard(unread);

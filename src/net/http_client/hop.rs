@@ -97,17 +97,27 @@ impl Hop {
 /// `visited` are the URLs requested so far, in order.
 ///
 /// It must after 307, 308 and 301, and after a 302 that changes only the server. A 301 or 302 back to a visited URL is
-/// an exception, because a script that has accepted the notification may redirect to itself.
+/// an exception, because a script that has accepted the notification may redirect to itself. So is one that
+/// [`exposes_body`].
 pub(super) fn keeps_body(status: u16, visited: &[Target], next: &Target) -> bool {
     let has_same_path = |target: &Target| target.path_and_query == next.path_and_query;
     let leads_back = visited.iter().any(|target| target.is_same_server(next) && has_same_path(target));
 
     match status {
+        _ if exposes_body(status, visited, next) => false,
         301 => !leads_back,
         302 => !leads_back && visited.last().is_some_and(has_same_path),
         303 => false,
         _ => true,
     }
+}
+
+/// Whether a 301 or 302 to `next` would take a body that has travelled over HTTPS to another host over plain HTTP. The
+/// body may have a key, as PagerDuty's does. After 307 and 308 the body is sent anyway, as in Go.
+pub(super) fn exposes_body(status: u16, visited: &[Target], next: &Target) -> bool {
+    let leaves_https = !next.https && visited.iter().any(|target| target.https);
+    let changes_host = visited.last().is_some_and(|last| last.host != next.host);
+    matches!(status, 301 | 302) && leaves_https && changes_host
 }
 
 /// Returns the absolute URL of a redirect, by resolving its `Location` header against `current_url`.
@@ -145,6 +155,25 @@ mod tests {
         assert!(is_host_or_below("example.org", "example.org"));
         assert!(!is_host_or_below("badexample.org", "example.org"));
         assert!(!is_host_or_below("example.org", "a.example.org"));
+    }
+
+    #[test]
+    fn a_move_takes_no_body_from_https_to_another_host_over_http() {
+        let keeps = |status, urls: &[&str]| {
+            let mut visited: Vec<Target> = urls.iter().map(|url| Target::parse(url).unwrap()).collect();
+            let next = visited.pop().unwrap();
+            keeps_body(status, &visited, &next)
+        };
+
+        for status in [301, 302] {
+            assert!(!keeps(status, &["https://a/x", "http://b/x"]));
+            assert!(!keeps(status, &["https://a/x", "http://a/x", "http://b/x"]), "nor in two steps");
+            assert!(keeps(status, &["https://a/x", "http://a/x"]));
+            assert!(keeps(status, &["https://a/x", "https://b/x"]));
+            assert!(keeps(status, &["https://a/x", "https://b/x", "http://b/x"]));
+            assert!(keeps(status, &["http://a/x", "http://b/x"]));
+        }
+        assert!(keeps(307, &["https://a/x", "http://b/x"]) && keeps(308, &["https://a/x", "http://b/x"]));
     }
 
     #[test]

@@ -2,10 +2,10 @@
 
 use http::HeaderValue;
 
-use super::support::{Answer, REDIRECTS_END, Server, client, plain, post, secret};
+use super::support::{Answer, Authority, REDIRECTS_END, Server, client, plain, post, secret, server_config};
 use crate::net::{
     http_client::{ErrorKind, Request},
-    settings::{BasicAuth, HeaderValueSource, SecretSource},
+    settings::{BasicAuth, HeaderValueSource, HttpConfig, SecretSource},
 };
 
 async fn redirecting(status: u16) -> Server {
@@ -58,6 +58,32 @@ async fn a_message_that_a_redirect_loses_is_not_taken_for_delivered() {
     // This redirect changes only the server and keeps the path, so the body is sent again.
     assert_eq!(client.send(post(front.url("/new"))).await.unwrap().lost_at, None);
     assert_eq!((target.last().method.as_str(), target.last().body.as_str()), ("POST", "{\"a\":1}"));
+}
+
+#[tokio::test]
+async fn a_message_is_lost_rather_than_moved_from_https_to_another_host_over_http() {
+    let authority = Authority::new();
+    let stranger = Server::start(|seen| match seen.uri.strip_prefix("/?back=") {
+        Some(host) => Answer::status(302).header("location", format!("https://{host}/done")),
+        None => Answer::ok(),
+    })
+    .await;
+    let there = stranger.url("/").replace("127.0.0.1", "localhost");
+    let front = Server::with_tls(Some(server_config(&authority.identity("127.0.0.1"), None)), move |seen| {
+        match seen.uri.rsplit_once('/').unwrap().1 {
+            "away" => Answer::status(301).header("location", there.clone()),
+            "done" => Answer::ok(),
+            own => Answer::status(301).header("location", format!("{there}?back={own}")),
+        }
+    })
+    .await;
+    let client = client(&HttpConfig { tls: authority.tls(), ..plain() });
+
+    let own = front.https_url("").replace("https://", "");
+    for (path, end) in [("away", "localhost"), (&own, "127.0.0.1")] {
+        let response = client.send(post(front.https_url(&format!("/{path}")))).await.unwrap();
+        assert_eq!((response.lost_at.as_deref(), stranger.last().body.as_str()), (Some(end), ""));
+    }
 }
 
 #[tokio::test]
