@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use serde_json::Value;
-use url::form_urlencoded;
 
 use super::compose::Part;
 use crate::{
@@ -94,10 +93,8 @@ impl Destination {
     /// Returns the strings to redact from errors: the secret, and the tokens in the URL.
     pub fn secrets(&self) -> Vec<String> {
         let url = Parts::split(&self.url);
-        let query = form_urlencoded::parse(url.query.unwrap_or_default().as_bytes());
 
         let mut secrets = address::secrets(&self.url);
-        secrets.extend(query.map(|(_, value)| value.into_owned()));
         secrets.extend(url.path.rsplit_once("/hook/").map(|(_, token)| token.to_owned()));
         secrets.push(self.secret.clone());
         secrets

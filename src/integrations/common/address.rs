@@ -48,13 +48,31 @@ pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// Returns the strings that must be redacted from errors to keep `url` secret: the whole URL, its path with the query,
-/// its password, and each part that looks like a token, both encoded and decoded.
+/// Returns the strings that must be redacted from errors to keep `url` secret: its [`tokens`], and its whole path and
+/// each value of its query, however short they are.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
-    // Not `Parts::split`: the secrets of a URL with a missing or malformed scheme must be found too.
-    let after_scheme = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let (authority, path) = after_scheme.split_at(after_scheme.find(['/', '?', '#']).unwrap_or(after_scheme.len()));
+    let (_, rest) = authority_and_rest(url);
+    let rest = rest.split_once('#').map_or(rest, |(before, _)| before);
+    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let values = query.split('&').map(|parameter| parameter.split_once('=').map_or(parameter, |(_, value)| value));
+
+    let mut secrets = tokens(url);
+    for part in values.chain([path]).filter(|part| !part.is_empty()) {
+        secrets.push(part.to_owned());
+        secrets.push(percent_decode_str(part).decode_utf8_lossy().into_owned());
+    }
+
+    // A server that reads the query as a form turns `+` into a space.
+    secrets.extend(form_urlencoded::parse(query.as_bytes()).map(|(_, value)| value.into_owned()));
+    secrets
+}
+
+/// Returns the strings to redact from errors even if `url` is no secret: the whole URL, a long path with the query, its
+/// password, and each part that looks like a token, both encoded and decoded.
+#[must_use]
+pub fn tokens(url: &str) -> Vec<String> {
+    let (authority, path) = authority_and_rest(url);
 
     let mut secrets = vec![url.to_owned()];
     if path.len() > TOKEN_BYTES_MIN {
@@ -69,6 +87,13 @@ pub fn secrets(url: &str) -> Vec<String> {
         secrets.push(percent_decode_str(part).decode_utf8_lossy().into_owned());
     }
     secrets
+}
+
+/// Splits `url` after its host. Unlike `Parts::split`, it also finds the parts of a URL with a missing or malformed
+/// scheme.
+fn authority_and_rest(url: &str) -> (&str, &str) {
+    let after_scheme = url.split_once("://").map_or(url, |(_, rest)| rest);
+    after_scheme.split_at(after_scheme.find(['/', '?', '#']).unwrap_or(after_scheme.len()))
 }
 
 #[cfg(test)]
@@ -104,6 +129,15 @@ mod tests {
     fn a_new_parameter_is_sorted_into_the_existing_query() {
         assert_eq!(with_parameter("http://h/a", "k", "v w"), "http://h/a?k=v+w");
         assert_eq!(with_parameter("http://h/a?q=1&k=0&b=2#f", "k", "v"), "http://h/a?b=2&k=v&q=1");
+    }
+
+    #[test]
+    fn a_short_path_and_short_query_values_are_secrets_only_in_a_secret_url() {
+        let url = "https://h/hook/k7Qx?t=a%2Bbc&w9Zp&u=d+ef#top";
+        for part in ["/hook/k7Qx", "a%2Bbc", "a+bc", "w9Zp", "d+ef", "d ef"] {
+            assert!(secrets(url).iter().any(|text| text == part), "{part}");
+            assert!(!tokens(url).iter().any(|text| text == part), "{part}");
+        }
     }
 
     #[test]

@@ -257,7 +257,7 @@ struct Group {
 impl Jira {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.add_secrets(address::secrets(&self.api_url));
+        render.add_secrets(address::tokens(&self.api_url));
         self.create_or_update(&render, notification).await.map_err(|error| render.hide(error))
     }
 

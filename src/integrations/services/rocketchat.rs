@@ -173,7 +173,7 @@ struct Reply {
 impl RocketChat {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.add_secrets(address::secrets(&self.url));
+        render.add_secrets(address::tokens(&self.url));
         render.add_secrets(self.secrets.iter().cloned());
         self.post(&render).await.map_err(|error| render.hide(error))
     }

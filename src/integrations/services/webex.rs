@@ -81,7 +81,7 @@ struct Webex {
 impl Webex {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
-        render.add_secrets(address::secrets(&self.api_url));
+        render.add_secrets(address::tokens(&self.api_url));
         self.post(&render).await.map_err(|error| render.hide(error))
     }
 
