@@ -152,6 +152,10 @@ async fn serve(mut options: Options, machine: Machine) -> Result<(), StartError>
     let mut machine = Machine { open_files_max: descriptors::raise(), ..machine };
     let shadow = Shadow::prepare(&mut options, &mut machine).await?;
     let Prepared { node, web, external_url, api_location } = prepare(options, machine, false).await?;
+    if let Some(shadow) = &shadow {
+        shadow.check_addresses(&web.addresses())?;
+    }
+
     let node = node.start().await?;
     let reader = shadow.map_or_else(|| handover::start(&node, api_location), |shadow| shadow.start(&node));
 

@@ -1,13 +1,18 @@
 //! The reasons why a shadow cannot read its Alertmanager, or cannot compare. Each message names the remedy, if there is
 //! one.
 
-use std::{error::Error, io, sync::Arc};
+use std::{error::Error, io, net::SocketAddr, sync::Arc};
 
-/// Why Alertmanager's API cannot be read. No message contains the password from `--shadow.of`.
+/// Why a shadow cannot start, or cannot read Alertmanager's API. No message contains the password from `--shadow.of`.
 #[derive(Debug, thiserror::Error)]
 pub enum ShadowError {
     #[error("--shadow.http.config.file: {0}")]
     HttpConfig(Box<dyn Error + Send + Sync>),
+    #[error(
+        "the shadow would show a protected Alertmanager's alerts on {address} without a login; give it users in \
+         --web.config.file, or a --web.listen-address on 127.0.0.1"
+    )]
+    NoLogin { address: SocketAddr },
     #[error(transparent)]
     Metrics(#[from] prometheus::Error),
     #[error("{shown_url}/{path}: {source}")]

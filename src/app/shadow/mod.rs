@@ -20,7 +20,7 @@ mod routing;
 pub mod source;
 mod tracker;
 
-use std::{path::Path, sync::Arc};
+use std::{net::SocketAddr, path::Path, sync::Arc};
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
@@ -36,7 +36,7 @@ use crate::{
     base::{storage::DryRunDisk, tasks::lasting},
     config::{Loaded, server_flags::Options},
     history::{decision_log::DecisionsConfig, shadow::ShadowLog},
-    net::web_file::WebFile,
+    net::web_file::{TlsSettings, WebFile},
 };
 
 /// The subfolder of `--storage.path` for all data of a shadow node (`--shadow.of`), which sends nothing. A real node
@@ -105,15 +105,17 @@ impl Shadow {
         tracing::info!(of = flags.shown_url, "this is a shadow: it only reads, and sends no notification");
 
         let lacks_login = remote.has_credentials && !asks_for_login(options);
-        if lacks_login {
-            tracing::warn!(
-                "the shadow shows a protected Alertmanager's alerts without a login; give it users in \
-                 --web.config.file, or let only yourself reach --web.listen-address"
-            );
-        }
-
         options.storage_path = path;
         Ok(Some(Shadow { lacks_login, ..Shadow::new(Box::new(remote), machine) }))
+    }
+
+    /// Checks the `addresses` on which the web server listens. A shadow that shows a protected Alertmanager's alerts
+    /// without a login may listen only on loopback.
+    pub(super) fn check_addresses(&self, addresses: &[SocketAddr]) -> Result<(), ShadowError> {
+        match addresses.iter().find(|address| !address.ip().to_canonical().is_loopback()) {
+            Some(&address) if self.lacks_login => Err(ShadowError::NoLogin { address }),
+            _ => Ok(()),
+        }
     }
 
     /// Starts the task that polls Alertmanager for `node`. Dropping the result stops the task.
@@ -146,5 +148,5 @@ fn asks_for_login(options: &Options) -> bool {
     let Some(path) = &options.web.config_file else { return false };
     let Ok(settings) = WebFile::new(path.clone()).current() else { return false };
 
-    !settings.users.is_empty() || settings.tls.as_ref().is_some_and(|tls| tls.client_ca.is_some())
+    !settings.users.is_empty() || settings.tls.as_ref().is_some_and(TlsSettings::demands_certificate)
 }

@@ -73,6 +73,11 @@ impl Pem {
 }
 
 impl TlsSettings {
+    /// Whether only clients with a certificate of the configured CA get in.
+    pub fn demands_certificate(&self) -> bool {
+        self.client_ca.is_some() && self.client_auth == ClientAuth::RequireAndVerifyClientCert
+    }
+
     fn files(&self) -> impl Iterator<Item = &Path> {
         [Some(&self.cert), Some(&self.key), self.client_ca.as_ref()].into_iter().flatten().filter_map(|pem| match pem {
             Pem::File(path) => Some(path.as_path()),

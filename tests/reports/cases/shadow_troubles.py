@@ -32,7 +32,7 @@ def is_refused(flag):
 
 
 check(is_said_everywhere("start it with a --cluster.listen-address"), "the remedy is named")
-check("without a login" in shadow.log() and "without a login" in shadow.get("/").text, "it warns that it has no login")
+check("without a login" in shadow.get("/").text, "it warns that it has no login")
 
 listed = {**alert("Down", starts=0, ends=600), "status": {"state": "active"}}
 answers.update(alerts=[listed], metrics=SERIES + "9\n")
