@@ -18,6 +18,7 @@ use super::{
     journal::{JOURNAL_BYTES, PAGE},
     lease::{self, Lease},
     overlay::Overlay,
+    permissions::{self, private_file},
     write_buffer::WriteBuffer,
 };
 
@@ -211,6 +212,7 @@ impl Directory {
         };
 
         *lock = Some((directory, lease));
+        permissions::restrict_own(&self.path);
         Ok(())
     }
 
@@ -278,11 +280,11 @@ impl Directory {
         fs::rename(new, self.file(folder))
     }
 
-    /// Creates the subdirectory `folder` with the same permissions as the data directory. The server can then replace
-    /// the files in it even if it later runs as another user.
+    /// Creates the subdirectory `folder` with the data directory's permissions for the group. The server can then
+    /// replace the files in it even if it later runs as another user of that group.
     fn create_folder(&self, folder: &Path) -> io::Result<()> {
         fs::create_dir_all(folder)?;
-        let mode = self.path.metadata()?.mode() | 0o700;
+        let mode = (self.path.metadata()?.mode() | 0o700) & !permissions::OTHERS;
         // Some volumes have no permissions.
         let _ = fs::set_permissions(folder, std::os::unix::fs::PermissionsExt::from_mode(mode));
         Ok(())
@@ -378,9 +380,12 @@ impl Disk for Directory {
     }
 
     fn new_database(&self, builder: &Builder) -> Result<Database, DatabaseError> {
+        self.acquire()?;
+
         let path = self.file(NEW_DATABASE);
         optional(fs::remove_file(&path))?;
-        builder.create_with_backend(WriteBuffer::new(File::create_new(&path)?)?)?.close()?;
+        let created = private_file().read(true).write(true).create_new(true).open(&path)?;
+        builder.create_with_backend(WriteBuffer::new(created)?)?.close()?;
 
         let file = File::options().read(true).write(true).open(&path)?;
         builder.create_with_backend(WriteBuffer::new(file)?)
@@ -421,7 +426,7 @@ impl Disk for Directory {
 
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         let path = self.file(name);
-        let open = || self.as_owner(name, |path| File::options().append(true).create(true).open(path));
+        let open = || self.as_owner(name, |path| private_file().append(true).create(true).open(path));
 
         let mut file = match open() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
@@ -461,7 +466,7 @@ impl Disk for Directory {
 }
 
 fn open_or_create(path: &Path) -> io::Result<File> {
-    File::options().read(true).write(true).create(true).truncate(false).open(path)
+    private_file().read(true).write(true).create(true).truncate(false).open(path)
 }
 
 fn is_empty(path: &Path) -> bool {
@@ -473,7 +478,7 @@ fn write_synced(path: &Path, fill: Fill<'_>) -> io::Result<u64> {
         fs::remove_file(path)?;
     }
 
-    let mut out = BufWriter::new(File::create(path)?);
+    let mut out = BufWriter::new(private_file().write(true).create(true).truncate(true).open(path)?);
     fill(&mut out)?;
 
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;

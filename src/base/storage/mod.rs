@@ -25,6 +25,7 @@ mod journal;
 mod lease;
 mod memory;
 mod overlay;
+mod permissions;
 mod queue;
 mod replies;
 pub mod snapshot;
