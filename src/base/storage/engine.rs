@@ -168,7 +168,8 @@ impl Engine {
             Ok(database) => {
                 engine.database = Some(database);
                 engine.read_journal()?;
-                return Ok((engine, None));
+                let reason = engine.damage.as_ref().map(|damage| damage.reason.clone());
+                return Ok((engine, reason));
             }
             Err(EngineError::Redb(error)) => classify(&DatabaseError::from_any(error)),
             Err(error) => Failure::Damaged(error.to_string()),
@@ -229,6 +230,16 @@ impl Engine {
         };
 
         let contents = journal::read(bytes.as_deref().unwrap_or_default(), self.applied);
+        if contents.is_database_behind && self.damage.is_none() {
+            // If a page of the last commit is damaged, redb takes that commit for unfinished, and silently goes back to
+            // the one before. The file is rebuilt, so that what the journal has restored is on disk again.
+            let reason = "it lacks its last commit";
+            self.reports.add(
+                self.disk.path_of(DATABASE),
+                format!("those of its last changes that the journal does not have ({reason})"),
+            );
+            self.damage = Some(Damage::of(reason.to_owned()));
+        }
         if contents.lost > 0 {
             self.reports
                 .add(path(), format!("{} of the last writes of silences, log entries or alerts", contents.lost));

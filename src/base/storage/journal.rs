@@ -7,13 +7,16 @@
 //!
 //! The file has a fixed size and is reused from the front. A frame is valid if its checksum is right and its number is
 //! higher than that of the previous frame. The database stores the number of the last frame that it contains, and a
-//! start replays the frames after that one. Writing begins at the front again once the database contains every frame. A
-//! full journal forces such a commit.
+//! start replays the frames after that one. Writing begins at the front again after a commit that finds the journal more
+//! than half full. A full journal forces such a commit.
+//!
+//! Each commit takes a number too, and is followed by an empty frame with that number. A database that lacks it has lost
+//! a finished commit, and gets back the frames that were not overwritten since.
 //!
 //! A damaged frame loses only its own changes, because reading resumes at the next valid frame. Opening the file zeroes
 //! everything after the last valid frame, so that no old data can become valid again.
 
-use std::{io, sync::Arc};
+use std::{collections::BTreeMap, io, sync::Arc};
 
 use redb::StorageBackend;
 use xxhash_rust::xxh64::xxh64;
@@ -42,6 +45,8 @@ pub(super) struct Contents {
     /// The number of journal entries (frames) whose changes are lost, because they are unreadable and had not reached
     /// the database yet.
     pub lost: u64,
+    /// Whether the database lacks a commit that was finished.
+    pub is_database_behind: bool,
 }
 
 /// The position in the journal at which the next frame is written.
@@ -112,6 +117,10 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
     let mut contents = Contents { position: Position { offset: 0, number: applied }, ..Contents::default() };
     let used = bytes.chunks(PAGE.len()).rposition(|page| page != PAGE).map_or(0, |last| (last + 1) * PAGE.len());
 
+    // The number of the frame at the front, and the frames of earlier passes that the database lacks.
+    let mut first = None;
+    let mut earlier = BTreeMap::new();
+
     let mut at = 0;
     while at < used
         && let Some(rest) = bytes.get(at..)
@@ -124,17 +133,28 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
             continue;
         };
 
+        if at == 0 {
+            first = Some(number);
+        }
+
         let end = at + HEADER + payload.len();
         if number > last
             && let Some(changes) = read_changes(payload)
         {
+            contents.is_database_behind |= changes.is_empty() || (at == 0 && number - last > 1);
             contents.changes.extend(changes);
             contents.lost += if at == 0 { 0 } else { number - last - 1 };
             contents.position = Position { offset: end, number };
-        } else if at == offset && contents.changes.is_empty() && number <= last {
+        } else if number > applied {
+            earlier.insert(number, payload);
+        } else if at == offset && contents.changes.is_empty() {
             contents.position.offset = end;
         }
         at = end;
+    }
+
+    if let Some(first) = first {
+        contents.changes.splice(..0, changes_before(first, &earlier));
     }
 
     let Position { offset, number } = contents.position;
@@ -143,6 +163,13 @@ pub(super) fn read(bytes: &[u8], applied: u64) -> Contents {
         contents.position.offset = 0; // All of it is in the database.
     }
     contents
+}
+
+/// Returns the changes of the `frames` whose numbers lead up to `next` without a gap. A frame before a gap may be of any
+/// age, and could bring back a silence that a lost frame has expired.
+fn changes_before(next: u64, frames: &BTreeMap<u64, &[u8]>) -> Vec<Change> {
+    let newest_first: Vec<_> = (0..next).rev().map_while(|number| read_changes(frames.get(&number)?)).collect();
+    newest_first.into_iter().rev().flatten().collect()
 }
 
 /// Whether `bytes` start with a damaged journal frame that had the sequence number `number`. It is recognized if either
@@ -303,8 +330,11 @@ impl Journal {
     }
 
     fn try_append(&mut self, table: Table, changes: &Changes) -> bool {
+        self.try_write(self.position.number + 1, table, changes)
+    }
+
+    fn try_write(&mut self, number: u64, table: Table, changes: &Changes) -> bool {
         let Some(file) = &self.file else { return false };
-        let number = self.position.number + 1;
         let Some(frame) = frame(number, table, changes) else { return false };
         if self.position.offset + frame.len() > JOURNAL_BYTES {
             return false;
@@ -335,16 +365,27 @@ impl Journal {
         self.file = None;
     }
 
-    /// Records that the database contains all frames up to `number`. If there is no later frame, writing begins at the
-    /// front of the file again.
+    /// Returns the number of a commit that is about to begin.
+    pub fn number_commit(&mut self) -> u64 {
+        self.position.number += 1;
+        self.position.number
+    }
+
+    /// Records that the commit `number` is finished, so that the database contains all frames before it. Does nothing if
+    /// there is a later frame.
     pub fn note_applied(&mut self, disk: &dyn Disk, number: u64) {
         if number != self.position.number {
             return;
         }
-        self.position.offset = 0;
+
+        // The frames of this commit are kept while there is room, in case one of its pages gets damaged.
+        if self.file.is_none() || self.position.offset > JOURNAL_BYTES / 2 {
+            self.position.offset = 0;
+        }
         if self.file.is_none() {
             self.open(disk);
         }
+        self.try_write(number, Table::Log, &Changes::new());
     }
 }
 
@@ -391,9 +432,19 @@ mod tests {
         bytes[..new.len()].copy_from_slice(&new);
 
         assert_eq!((keys(&read(&bytes, 7)), read(&bytes, 7).lost), (vec![10], 0));
-        assert_eq!(keys(&read(&bytes, 0)), [10], "nor when the database is lost");
         let all_applied = read(&bytes, 8);
         assert_eq!((all_applied.changes.len(), all_applied.position), (0, Position { offset: 0, number: 8 }));
+    }
+
+    #[test]
+    fn a_database_that_is_behind_gets_the_earlier_frames_back_to_the_first_gap() {
+        let bytes = file(&[(9, 9), (10, 10), (7, 7), (8, 8), (3, 3)]);
+        for (applied, expected, is_behind) in
+            [(8, &[9, 10][..], false), (7, &[8, 9, 10], true), (0, &[7, 8, 9, 10], true)]
+        {
+            let contents = read(&bytes, applied);
+            assert_eq!((&*keys(&contents), contents.is_database_behind, contents.lost), (expected, is_behind, 0));
+        }
     }
 
     #[test]
@@ -408,25 +459,33 @@ mod tests {
     }
 
     #[test]
-    fn the_front_is_written_again_only_when_the_database_has_every_frame() {
+    fn the_front_is_written_again_only_when_the_database_has_every_frame_and_half_is_used() {
         let disk = MemoryDisk::new();
         let mut journal = Journal::default();
         journal.open(&disk);
+        let commit = |journal: &mut Journal| {
+            let number = journal.number_commit();
+            journal.note_applied(&disk, number);
+            number
+        };
+        let read_after = |applied| read(&disk.journal_bytes().unwrap().unwrap(), applied);
+
         journal.append(Table::Log, &changes(1));
-        let taken = journal.take();
-        assert!(taken.file.is_some());
-
-        // While the first change is being written to the database, a second one arrives.
+        let first = commit(&mut journal);
         journal.append(Table::Log, &changes(2));
-        journal.note_applied(&disk, taken.number);
-        journal.append(Table::Log, &changes(3));
-        let bytes = || disk.journal_bytes().unwrap().unwrap();
-        assert_eq!(keys(&read(&bytes(), taken.number)), [2, 3]);
+        assert_eq!((keys(&read_after(first)), read_after(first).is_database_behind), (vec![2], false));
+        assert_eq!((keys(&read_after(0)), read_after(0).is_database_behind), (vec![1, 2], true));
 
-        let taken = journal.take();
-        journal.note_applied(&disk, taken.number);
+        while journal.position.offset <= JOURNAL_BYTES / 2 {
+            journal.append(Table::Log, &changes(255));
+        }
+        journal.note_applied(&disk, first);
+        assert!(journal.position.offset > JOURNAL_BYTES / 2);
+
+        let second = commit(&mut journal);
+        assert_eq!(journal.position.offset, HEADER);
         journal.append(Table::Log, &changes(4));
-        assert_eq!(keys(&read(&bytes(), taken.number)), [4]);
+        assert_eq!((keys(&read_after(second)), read_after(second).is_database_behind), (vec![4], false));
     }
 
     #[test]

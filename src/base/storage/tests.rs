@@ -122,6 +122,7 @@ async fn nothing_acknowledged_is_lost_when_the_power_goes_at_any_moment() {
         for _run in 0..3 {
             let store = open(&disk).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
             check(&store, &acknowledged, seed);
+            assert!(!store.damage().iter().any(|(_, loss)| loss.contains("its last commit")), "seed {seed}");
             let memory = Memory::of(&store);
 
             // From some operation on nothing reaches the disk, as if the power were gone at that moment.
@@ -332,6 +333,46 @@ async fn a_corrupt_file_is_noticed_at_the_start_and_rebuilt() {
         rebuilt += 1;
     }
     assert!(sound.is_some() && rebuilt > 0);
+}
+
+/// Garbles each page of the database of a killed server in turn.
+#[tokio::test(start_paused = true)]
+async fn a_damaged_page_loses_nothing_of_the_journal_and_any_other_loss_is_reported() {
+    for has_later_write in [false, true] {
+        let disk = MemoryDisk::new();
+        let store = open(&disk).unwrap();
+        for n in 0..5 {
+            store.put(Table::Silences, key(n), vec![1; 200]).await.unwrap();
+        }
+        // The journal has no room for this silence, so it is committed.
+        store.put(Table::Silences, key(5), vec![1; 140_000]).await.unwrap();
+        if has_later_write {
+            store.put(Table::Silences, key(6), vec![1; 200]).await.unwrap();
+        }
+        let acknowledged = content(&store, Table::Silences).len();
+        let killed = disk.copy();
+        assert_eq!(open(&killed.copy()).unwrap().damage(), []);
+
+        let whole = killed.database_bytes().unwrap();
+        let mut fallbacks = 0;
+        for (number, page) in whole.chunks(4096).enumerate().filter(|(_, page)| page.iter().any(|byte| *byte > 1)) {
+            let mut bytes = whole.clone();
+            bytes[number * 4096..][..page.len()].fill(0xAA);
+            let copy = killed.copy();
+            copy.set_database(bytes);
+
+            let store = open(&copy).unwrap();
+            let memory = Memory::of(&store);
+            let kept = memory.changes(Table::Silences).len();
+            assert!(kept == acknowledged || (kept == acknowledged - 1 && !store.damage().is_empty()), "page {number}");
+            fallbacks += store.damage().iter().filter(|(_, loss)| loss.contains("its last commit")).count();
+
+            store.flush().await.unwrap();
+            let again = open(&copy.copy()).unwrap();
+            assert_eq!((content(&again, Table::Silences).len(), again.damage()), (kept, Vec::new()), "page {number}");
+        }
+        assert!(fallbacks > 0);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -273,6 +273,7 @@ impl Shared {
             return Ok(());
         }
 
+        batch.journaled.number = self.journal.lock().number_commit();
         self.engine.lock().commit(batch, &self.sources.lock())?;
         self.journal.lock().note_applied(&*self.disk, batch.journaled.number);
         Ok(())
