@@ -9,7 +9,7 @@ use std::{
 use carillon::base::random::Random;
 use serde_json::json;
 
-use crate::support::{Server, dir_with, hook::Hook, number_from, pass};
+use crate::support::{Server, dir_with, hook::Hook, number_from, pass, wait_for};
 
 const FLAGS: &[&str] = &["--cluster.listen-address=127.0.0.1:0"];
 /// Silences, and as many alerts, in each of two runs.
@@ -80,6 +80,28 @@ fn snapshots_that_are_empty_or_cut_between_records_delete_nothing() {
             server.stop();
         }
     }
+}
+
+#[test]
+fn an_idle_node_notices_its_deleted_directory_and_writes_everything_again() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    filled(dir.path(), &hook, "stopped").stop();
+
+    let server = Server::start(dir.path(), &["--data.maintenance-interval=1s"]);
+    // A rename takes all files at once, whatever the node is writing.
+    fs::rename(dir.path().join("data"), dir.path().join("gone")).unwrap();
+    wait_for("the node recovers", Duration::from_secs(30), || {
+        server.log().contains("can be written again").then_some(())
+    });
+    assert!(server.log().contains("was deleted or replaced"), "{}", server.log());
+    server.kill();
+
+    let server = Server::start(dir.path(), &[]);
+    for path in ["/api/v2/silences", "/api/v2/alerts"] {
+        assert_eq!(server.get(path).as_array().unwrap().len(), EACH, "{path}");
+    }
+    assert!(!server.log().contains("damaged"), "{}", server.log());
 }
 
 #[test]

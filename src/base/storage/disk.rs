@@ -2,6 +2,7 @@
 //! are replaced as a whole.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, File, TryLockError},
     io::{self, BufWriter, ErrorKind, Seek, SeekFrom, Write},
     os::unix::fs::{FileExt as _, MetadataExt as _},
@@ -128,6 +129,15 @@ pub trait Disk: SmallFiles {
         None
     }
 
+    /// Checks that the database and the journal are still the files that were opened. Writes to a deleted file succeed,
+    /// and are lost when the process ends.
+    ///
+    /// # Errors
+    /// One of them was deleted or replaced. That is reported once, and both have to be written anew.
+    fn check_files(&self) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Unlocks the storage path for other processes. Nothing may be written afterwards.
     fn release(&self) {}
 }
@@ -156,6 +166,8 @@ pub struct Directory {
     /// The lock on the data directory, which keeps other processes out until the server stops. `None` while it is not
     /// held. The database's own file lock is not enough, because it is released whenever the database is closed.
     lock: Arc<Mutex<Option<Exclusion>>>,
+    /// The device and inode numbers that the database and the journal had when they were opened, by name.
+    opened: Arc<Mutex<BTreeMap<&'static str, (u64, u64)>>>,
 }
 
 /// What keeps other processes out of the data directory: the directory's locked handle, and possibly a lease. The lease
@@ -186,7 +198,7 @@ impl Directory {
     fn from_create_result(creating: io::Result<()>, path: &Path) -> Result<Self, OpenError> {
         match creating {
             Err(source) if !may_recover(&source) => Err(OpenError::Create { path: path.display().to_string(), source }),
-            _ => Ok(Directory { path: path.to_owned(), lock: Arc::default() }),
+            _ => Ok(Directory { path: path.to_owned(), lock: Arc::default(), opened: Arc::default() }),
         }
     }
 
@@ -236,6 +248,16 @@ impl Directory {
 
     fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
+    }
+
+    fn inode(&self, name: &str) -> io::Result<(u64, u64)> {
+        self.file(name).metadata().map(|about| (about.dev(), about.ino()))
+    }
+
+    fn note_opened(&self, name: &'static str) -> io::Result<()> {
+        let inode = self.inode(name)?;
+        self.opened.lock().insert(name, inode);
+        Ok(())
     }
 
     /// Runs `change` on the path of the file `name`. If permission is denied because another user owns the file or its
@@ -357,6 +379,7 @@ impl Disk for Directory {
         }
 
         let file = self.as_owner(DATABASE, |path| File::options().read(true).write(true).open(path))?;
+        self.note_opened(DATABASE)?;
         if file.metadata()?.len() == 0 {
             // `create_with_backend` would turn an empty file into a new database instead of reporting it.
             return builder.open(&path);
@@ -398,11 +421,13 @@ impl Disk for Directory {
 
         fs::rename(self.file(NEW_DATABASE), path)?;
         self.sync_directory();
+        self.note_opened(DATABASE)?;
         Ok(kept.map(|()| self.path_of(&aside)))
     }
 
     fn open_journal(&self) -> io::Result<Box<dyn StorageBackend>> {
         let mut file = self.as_owner(JOURNAL, open_or_create)?;
+        self.note_opened(JOURNAL)?;
 
         let length = usize::try_from(file.metadata()?.len()).unwrap_or(usize::MAX);
         if length < JOURNAL_BYTES {
@@ -458,6 +483,18 @@ impl Disk for Directory {
 
     fn times(&self, name: &str) -> Option<FileTimes> {
         FileTimes::of(&self.file(name))
+    }
+
+    fn check_files(&self) -> io::Result<()> {
+        let mut opened = self.opened.lock();
+        // Any other error says nothing about the file.
+        let is_gone = |name: &str, inode| optional(self.inode(name)).is_ok_and(|now| now != Some(inode));
+        let Some((&name, _)) = opened.iter().find(|(name, inode)| is_gone(name, **inode)) else { return Ok(()) };
+
+        // The lock may be on a deleted directory, so it is taken again with the new database.
+        opened.clear();
+        self.release();
+        Err(io::Error::other(format!("{} was deleted or replaced", self.path_of(name))))
     }
 
     fn release(&self) {

@@ -312,6 +312,18 @@ impl Engine {
         }
     }
 
+    /// Fails if the database or the journal was deleted or replaced. The next commit then rebuilds the database.
+    pub fn check_files(&mut self) -> Result<(), EngineError> {
+        if !self.closed
+            && let Err(error) = self.disk.check_files()
+        {
+            discard(self.database.take());
+            self.damage = Some(Damage::of(error.to_string()));
+            return Err(error.into());
+        }
+        Ok(())
+    }
+
     /// Returns where the next entry of the write-ahead journal goes, as found by reading the journal at startup.
     pub fn position(&self) -> Position {
         self.position

@@ -308,7 +308,7 @@ impl Store {
     }
 
     /// Asks the writer to compact the database file if most of it is free space. That happens after the queued changes
-    /// are written.
+    /// are written. So even an idle writer notices then that its files were deleted.
     pub fn shrink(&self) {
         self.0.shared.shrink();
     }

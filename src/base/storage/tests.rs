@@ -375,6 +375,41 @@ async fn a_damaged_page_loses_nothing_of_the_journal_and_any_other_loss_is_repor
     }
 }
 
+#[tokio::test]
+async fn a_deleted_or_replaced_file_fails_the_next_write_and_everything_is_written_anew() {
+    let accidents: [fn(&Path) -> io::Result<()>; 4] = [
+        |path| std::fs::remove_dir_all(path),
+        |path| std::fs::remove_file(path.join(DATABASE)),
+        |path| std::fs::remove_file(path.join(JOURNAL)),
+        |path| {
+            std::fs::copy(path.join(DATABASE), path.join("copy"))?;
+            std::fs::rename(path.join("copy"), path.join(DATABASE))
+        },
+    ];
+
+    for accident in accidents {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let path = temp_dir.path().join("data");
+        let store = Store::open(&path, metrics()).unwrap();
+        let memory = Memory::of(&store);
+        let put = |n| {
+            memory.put(Table::Silences, &key(n), Some(&vec![1]));
+            store.put(Table::Silences, key(n), vec![1])
+        };
+        put(1).await.unwrap();
+
+        accident(&path).unwrap();
+        let error = put(2).await.unwrap_err().to_string();
+        assert!(error.ends_with("was deleted or replaced"), "{error}");
+
+        put(3).await.unwrap();
+        put(4).await.unwrap();
+        assert!(matches!(Store::open_within(&path, &metrics(), Duration::ZERO), Err(OpenError::Locked { .. })));
+        let after_kill = Store::on(Arc::new(DryRunDisk::new(&path).unwrap()), metrics(), WriterMode::Task).unwrap();
+        assert_eq!((content(&after_kill, Table::Silences).len(), after_kill.damage()), (4, Vec::new()));
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn each_unreadable_database_is_renamed_and_the_journal_is_still_replayed() {
     let disk = MemoryDisk::new();

@@ -262,6 +262,7 @@ impl Shared {
     /// Makes `batch` durable: syncs the journal if that is enough, and commits to the database otherwise.
     fn make_durable(&self, batch: &mut Batch) -> Result<(), EngineError> {
         let is_small = self.write_journal(batch);
+        self.engine.lock().check_files()?;
 
         let is_on_disk = batch.changes.is_empty() && batch.stale.is_empty() && !self.is_degraded();
         if is_on_disk {
