@@ -219,13 +219,15 @@ impl Janitor {
         }
     }
 
-    /// Garbage-collects alerts if their memory budget is nearly used up, and returns free memory to the system. `used`
-    /// has the alerts' size in bytes at the last four calls, newest first.
+    /// Garbage-collects alerts if their memory budget is nearly used up, bounds what the notification log remembers of
+    /// them, and returns free memory to the system. `used` has the alerts' size in bytes at the last four calls, newest
+    /// first.
     fn release_memory(&self, used: &mut [usize; 4]) {
         let is_crowded = self.alerts.is_crowded(self.clock.now());
         if is_crowded {
             self.collect_alerts();
         }
+        self.nflog.limit_past(self.memory_now().past_alerts(), || self.alive());
 
         used.rotate_right(1);
         used[0] = self.alerts.memory_used();
@@ -272,8 +274,7 @@ impl Janitor {
         only_for_wall.retain(|entry| is_long_over(entry) && is_lost_heartbeat(entry) && !is_needed(entry));
         self.sweeper.retire(&only_for_wall, now);
 
-        let memory = Memory { alerts: self.alerts.memory_max(), ..self.memory };
-        let bytes_max = memory.past_log_entries(self.alerts.is_crowded(now));
+        let bytes_max = self.memory_now().past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
             self.nflog.evict(bytes_max, &|alert| alive.contains(&alert));
@@ -282,6 +283,10 @@ impl Janitor {
         if !gone.is_empty() {
             self.intake.persister.shrink();
         }
+    }
+
+    fn memory_now(&self) -> Memory {
+        Memory { alerts: self.alerts.memory_max(), ..self.memory }
     }
 
     fn alive(&self) -> HashSet<AlertHash> {

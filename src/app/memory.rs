@@ -39,6 +39,11 @@ impl Memory {
         self.alerts / if is_crowded { 128 } else { 8 }
     }
 
+    /// Returns how many bytes all entries of the notification log may use to remember alerts that no longer exist.
+    pub fn past_alerts(self) -> usize {
+        self.alerts / 8
+    }
+
     /// Returns the maximum number of attempts to notify that may be in flight at once.
     pub fn attempts(self) -> usize {
         (self.alerts / BUDGET_PER_ATTEMPT).max(256)

@@ -18,6 +18,17 @@ pub const PAST_KEPT: usize = 32;
 /// The most former alerts of a group that its log entry remembers in the short term. This higher limit applies to
 /// alerts that ended or were notified within the last `RECENT_END`.
 const RECENT_KEPT: usize = 512;
+/// How many former alerts of a group its log entry remembers even when memory is short. The latest of them show whether
+/// the receiver has closed the group's incident.
+const FEWEST_KEPT: usize = 4;
+
+/// Returns how many former alerts each log entry may remember, so that all entries together remember at most
+/// `total_max`. `counts` has each entry's present number. The entries with the most give way first.
+pub(super) fn kept_of_each(counts: &[usize], total_max: usize) -> usize {
+    let fits = |kept: &usize| counts.iter().map(|count| count.min(kept)).sum::<usize>() <= total_max;
+    let choices = Vec::from_iter(FEWEST_KEPT + 1..=RECENT_KEPT);
+    FEWEST_KEPT + choices.partition_point(fits)
+}
 
 impl LogEntry {
     /// Returns a smaller copy of the log entry, without the notification histories of alerts that have left the group.
@@ -29,6 +40,12 @@ impl LogEntry {
     pub fn without_past(&self, now: Time, is_current: impl Fn(AlertHash) -> bool) -> Option<LogEntry> {
         let past = self.surplus(now, |alert, history| is_current(alert) || self.is_core(history));
         (!past.is_empty()).then(|| self.without(&past))
+    }
+
+    /// Returns the alerts that are neither in the alert store (`alive`) nor in the entry's core, the most recent first.
+    pub(super) fn gone_alerts(&self, alive: &dyn Fn(AlertHash) -> bool) -> Vec<AlertHash> {
+        let gone = self.newest_first(|alert, history| alive(alert) || self.is_core(history));
+        gone.into_iter().map(|(_, alert)| alert).collect()
     }
 
     /// Trims a log entry after a merge, by dropping the histories of long-gone alerts that only the peer still had.
@@ -58,11 +75,16 @@ impl LogEntry {
     /// Returns the alerts whose histories can be dropped from the log entry. Alerts for which `stays` returns `true`
     /// are kept, and so are the most recent of the others.
     fn surplus(&self, now: Time, stays: impl Fn(AlertHash, &History) -> bool) -> HashSet<AlertHash> {
+        let past = self.newest_first(stays);
+        let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT_END));
+        past.iter().skip(recent.clamp(PAST_KEPT, RECENT_KEPT)).map(|(_, alert)| *alert).collect()
+    }
+
+    /// Returns the alerts for which `stays` returns `false`, sorted by the time of their last change.
+    fn newest_first(&self, stays: impl Fn(AlertHash, &History) -> bool) -> Vec<(Reverse<Option<Time>>, AlertHash)> {
         let past = self.histories().filter(|(alert, history)| !stays(*alert, history));
         let mut past: Vec<_> = past.map(|(alert, history)| (Reverse(history.last_changed()), alert)).collect();
         past.sort_unstable();
-
-        let recent = past.partition_point(|(Reverse(at), _)| at.is_some_and(|at| now - at < RECENT_END));
-        past.iter().skip(recent.clamp(PAST_KEPT, RECENT_KEPT)).map(|(_, alert)| *alert).collect()
+        past
     }
 }

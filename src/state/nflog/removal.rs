@@ -1,8 +1,9 @@
-//! Removes entries from the log: those that have expired, and the oldest when memory is short.
+//! Removes entries from the log: those that have expired, and the oldest when memory is short. Also bounds what all
+//! entries together remember of alerts that are gone.
 
 use std::{cmp::Reverse, collections::HashSet, sync::Arc};
 
-use super::{AlertHash, LogEntry, LogKey, Nflog, SharedNames, bytes_of, change, wire};
+use super::{AlertHash, History, LogEntry, LogKey, Nflog, SharedNames, bytes_of, change, past, wire};
 use crate::{
     base::{
         clock::Time,
@@ -10,6 +11,10 @@ use crate::{
     },
     state::outbox::Kind,
 };
+
+/// The bytes that the history of an ended alert takes, with its allocation and its place in the entry. Unlike firing
+/// alerts, those that end at different times share no history.
+pub(super) const PAST_BYTES: usize = size_of::<History>() + 40;
 
 /// Cut-off times that keep peers from sending back the log entries that this node evicted for lack of memory. An entry
 /// is refused if its last notification is no newer than the cut-off. Entries with and without firing alerts have
@@ -71,6 +76,34 @@ impl Nflog {
             }
         }
         self.entries.shrink();
+    }
+
+    /// Keeps the histories of alerts that are gone within `bytes_max`. The limit of each entry does not suffice if the
+    /// alerts of many groups come and go. `stored` returns the alerts of the alert store, and is seldom called.
+    pub fn limit_past(&self, bytes_max: usize, stored: impl FnOnce() -> HashSet<AlertHash>) {
+        let total_max = bytes_max / PAST_BYTES;
+        let outside_core =
+            |entry: &Arc<LogEntry>| entry.histories().filter(|(_, history)| !entry.is_core(history)).count();
+        if self.entries.parts().map(|part| part.values().map(outside_core).sum::<usize>()).sum::<usize>() <= total_max {
+            return;
+        }
+
+        let stored = stored();
+        let entries = self.all();
+        let gone: Vec<_> =
+            entries.iter().map(|(_, entry)| entry.gone_alerts(&|alert| stored.contains(&alert))).collect();
+        let counts: Vec<usize> = gone.iter().map(Vec::len).collect();
+        if counts.iter().sum::<usize>() <= total_max {
+            return;
+        }
+
+        // Half of the room is freed, so that the entries are not written again at each call.
+        let kept = past::kept_of_each(&counts, total_max / 2);
+        for ((key, entry), gone) in entries.into_iter().zip(gone).filter(|(_, gone)| gone.len() > kept) {
+            if self.replace(&key, &entry, Some(entry.without(&gone.into_iter().skip(kept).collect()))) {
+                self.metrics.limit_reached_total.with_label_values(&["nflog"]).inc();
+            }
+        }
     }
 
     /// Removes expired log entries that still list firing alerts but no longer belong to a group, for example because

@@ -403,6 +403,8 @@ fn an_old_file_of_alertmanager_changes_no_status() {
 }
 
 mod on_a_store {
+    use std::collections::HashSet;
+
     use super::*;
     use crate::base::storage::{MemoryDisk, WriterMode};
 
@@ -454,6 +456,31 @@ mod on_a_store {
         assert!(file.len() < snapshot::RECORD_BYTES_MAX);
         let message = snapshot::decode::<MeshEntry>(&file).unwrap().remove(0).unmarked();
         assert!(matches!(wire::read(message).unwrap().1, Read::Alertmanager(batch) if batch.firing.len() == 80_000));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_longest_pasts_give_way_when_all_entries_together_remember_too_much() {
+        let log = open(&MemoryDisk::new()).unwrap();
+        let key_of = |index| LogKey { index, ..key() };
+        for (index, ended) in [(0, 100u32), (1, 60), (2, 10)] {
+            for number in 0..ended {
+                drop(log.record(&key_of(index), &delivered(at(number.into()), u64::from(number), false)));
+            }
+            drop(log.record(&key_of(index), &delivered(at(900), 1000, true)));
+        }
+        let alerts = |index| Vec::from_iter(log.peek(&key_of(index)).unwrap().histories().map(|(alert, _)| alert.0));
+        let sizes = || [0, 1, 2].map(|index| alerts(index).len());
+
+        log.limit_past(170 * removal::PAST_BYTES, || unreachable!("all of it fits"));
+        assert_eq!(sizes(), [101, 61, 11]);
+
+        // Alert 0 is still stored, and 1000 fires.
+        log.limit_past(100 * removal::PAST_BYTES, || HashSet::from([AlertHash(0)]));
+        assert_eq!(sizes(), [22, 22, 11]);
+        assert_eq!(alerts(0), Vec::from_iter([0].into_iter().chain(80..100).chain([1000])));
+
+        log.limit_past(0, HashSet::new);
+        assert_eq!(alerts(2), [6, 7, 8, 9, 1000]);
     }
 
     #[tokio::test(start_paused = true)]
