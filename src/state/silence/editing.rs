@@ -3,9 +3,11 @@
 
 use std::{sync::Arc, time::Duration};
 
+use sha2::{Digest as _, Sha256};
+
 use super::{
-    Act, Draft, ExpireError, InvalidSilence, NotDurable, SetError, Silence, SilenceChange, SilenceId, Silences, State,
-    User, change, is_news,
+    Act, Draft, ExpireError, InvalidSilence, NotDurable, Schedule, SetError, Silence, SilenceChange, SilenceId,
+    Silences, State, User, change, is_news,
     model::{self, Checked, Refusal},
     renewal::{self, Recurrence},
     table::SilenceTable,
@@ -38,13 +40,44 @@ impl Silences {
         let is_scheduled = renewal::apply_schedule(&mut draft, old.as_deref(), now)
             .map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
 
+        self.save(draft, user, is_scheduled, None, now).await
+    }
+
+    /// Like [`Silences::set`], for a request that may arrive more than once, also at different nodes. `key` identifies
+    /// the request, and the id of a new silence is derived from it. While that silence lasts, the same `key` changes
+    /// nothing. The times of `draft` are kept, so a recurring silence can begin with any window.
+    ///
+    /// # Errors
+    /// As for [`Silences::set`].
+    pub async fn set_once(&self, draft: Draft, user: &User, key: &str) -> Result<SilenceId, SetError> {
+        Schedule::parse(&draft.comment).map_err(|error| SetError::Invalid(InvalidSilence::Schedule(error)))?;
+        self.save(draft, user, false, Some(key), self.clock.now()).await
+    }
+
+    /// Returns the id of the silence that [`Silences::set_once`] has created for `key`, unless it has expired.
+    #[must_use]
+    pub fn created_for(&self, key: &str) -> Option<SilenceId> {
+        let (table, now) = self.table_at(self.clock.now());
+        let id = id_for(key, &table, now);
+        table.get(id.as_str()).is_some().then_some(id)
+    }
+
+    async fn save(
+        &self,
+        draft: Draft,
+        user: &User,
+        is_scheduled: bool,
+        key: Option<&str>,
+        now: Time,
+    ) -> Result<SilenceId, SetError> {
+        let old = draft.id.as_deref().and_then(|id| self.find(id));
         let checked = model::check(draft, old.as_deref(), self.config.mode, now).map_err(|refusal| match refusal {
             Refusal::StartNotBeforeEnd => SetError::StartNotBeforeEnd,
             Refusal::EndInPast => SetError::EndInPast,
             Refusal::Invalid(problem) => SetError::Invalid(problem),
         })?;
 
-        let (id, durable) = self.apply(checked, user, is_scheduled, now)?;
+        let (id, durable) = self.apply(checked, user, is_scheduled, key, now)?;
         match durable.within(DISK_MAX).await {
             Ok(()) => Ok(id),
             Err(source) => Err(NotDurable { id, source }.into()),
@@ -56,9 +89,17 @@ impl Silences {
         mut checked: Checked,
         user: &User,
         is_scheduled: bool,
+        key: Option<&str>,
         now: Time,
     ) -> Result<(SilenceId, Durable), SetError> {
         let (mut table, now) = self.table_at(now);
+        let new_id = key.map(|key| id_for(key, &table, now));
+        if let Some(existing) = new_id.as_ref().and_then(|id| table.get(id.as_str())) {
+            // The first request may still wait for the disk, and this one must not be answered earlier.
+            let durable = self.store.write(Table::Silences, Changes::from_iter([change(existing)]));
+            return Ok((existing.id.clone(), durable));
+        }
+
         if is_scheduled {
             // If the schedule's window has already begun, only the rest of it is silenced.
             checked.starts_at = checked.starts_at.max(now);
@@ -85,7 +126,7 @@ impl Silences {
         match old {
             Some(old) if model::keeps_id(&old, &checked, now) => changed.push(self.edited(&old, checked, name, now)?),
             old => {
-                let made = self.made(checked, &table, now)?;
+                let made = self.made(new_id, checked, &table, now)?;
                 let made = made.signed(name, if old.is_some() { Act::Edited } else { Act::Created });
                 if let Some(old) = old {
                     changed.push(self.ended(&old, name, now));
@@ -131,7 +172,13 @@ impl Silences {
         Ok(edited)
     }
 
-    fn made(&self, checked: Checked, table: &SilenceTable, now: Time) -> Result<Silence, SetError> {
+    fn made(
+        &self,
+        id: Option<SilenceId>,
+        checked: Checked,
+        table: &SilenceTable,
+        now: Time,
+    ) -> Result<Silence, SetError> {
         let count = table.len();
         let limit = self.config.count_max;
         if limit > 0 && count >= limit {
@@ -139,7 +186,7 @@ impl Silences {
         }
 
         let made = Silence {
-            id: SilenceId::from(self.random.uuid_v4()),
+            id: id.unwrap_or_else(|| SilenceId::from(self.random.uuid_v4())),
             matcher_sets: Arc::from([checked.matchers]),
             starts_at: checked.starts_at.max(now),
             ends_at: checked.ends_at,
@@ -289,5 +336,18 @@ impl Silences {
             self.log(next, "created", None);
         }
         Some(next.into_iter().chain([current]).collect())
+    }
+}
+
+/// Returns the id of the silence for the request `key`. Every node computes the same id, so two copies become one when
+/// they are merged. The ids of expired silences are passed over: who sends the request after that wants a new silence.
+fn id_for(key: &str, table: &SilenceTable, now: Time) -> SilenceId {
+    let mut hash: [u8; 32] = Sha256::digest(key).into();
+    loop {
+        let id = uuid::Builder::from_random_bytes(std::array::from_fn(|i| hash[i])).into_uuid().to_string();
+        if table.get(&id).is_none_or(|silence| silence.state(now) != State::Expired) {
+            return id.into();
+        }
+        hash = Sha256::digest(hash).into();
     }
 }

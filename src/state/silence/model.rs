@@ -248,7 +248,9 @@ impl Silence {
         due <= now && due < self.expires_at
     }
 
-    fn was_ended(&self) -> bool {
+    /// Whether the silence was expired by hand, which has overwritten its planned end.
+    #[must_use]
+    pub fn was_ended(&self) -> bool {
         self.ends_at <= self.updated_at
     }
 

@@ -63,6 +63,12 @@ impl Silence {
         start.and_then(|start| comment.get(start..)).unwrap_or(comment)
     }
 
+    /// Returns the schedule that a window of a recurring silence keeps in its comment once it has begun.
+    #[must_use]
+    pub fn former_schedule(&self) -> Option<Schedule> {
+        Some(Schedule::parse(&format!("{EVERY_PREFIX} {}", self.comment)).ok()??.0)
+    }
+
     pub(super) fn is_renewable(&self) -> bool {
         (self.acknowledgement().is_some() || self.comment.starts_with(EVERY_PREFIX)) && self.is_usable()
     }
@@ -198,9 +204,7 @@ pub(super) fn void_successors<'a>(
     retention: Duration,
     now: Time,
 ) -> Vec<Silence> {
-    let was_continued = changed.schedule().is_some()
-        && !old.is_renewable()
-        && Schedule::parse(&format!("{EVERY_PREFIX} {}", old.comment)).is_ok_and(|found| found.is_some());
+    let was_continued = changed.schedule().is_some() && !old.is_renewable() && old.former_schedule().is_some();
     if !was_continued {
         return Vec::new();
     }
