@@ -49,6 +49,8 @@ struct SilencesPage {
     layout: Layout,
     states: Vec<(String, String, &'static str, bool)>,
     state: &'static str,
+    /// The other states in which silences match the filter, each as a URL and a text such as `2 expired silences`.
+    elsewhere: Vec<(String, String)>,
     field: FilterField,
     hints: Vec<Html>,
     kept: Vec<(&'static str, String)>,
@@ -101,6 +103,12 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
 
     let of = |wanted: State| all.iter().filter(|(_, state)| *state == wanted).count();
     let states = [(State::Active, "active"), (State::Pending, "pending"), (State::Expired, "expired")];
+    let elsewhere = (states.iter())
+        .filter(|(each, _)| *each != state && of(*each) > 0)
+        .map(|(each, word)| {
+            (url_for(*each).build(), count(of(*each), &format!("{word} silence"), &format!("{word} silences")))
+        })
+        .collect();
     let states = states.map(|(each, word)| (url_for(each).build(), number(of(each)), word, each == state)).into();
 
     let repeated = (all.iter())
@@ -145,6 +153,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
         layout: cx.layout(Tab::Silences, "Silences"),
         states,
         state: state.as_str(),
+        elsewhere,
         field: FilterField::new(cx, &filter, &unfiltered(state)),
         hints: search::hints(&filter),
         kept,

@@ -49,11 +49,12 @@ fn agrees(own: &Matcher, wanted: &Matcher) -> bool {
     own == wanted || covers_value || names_value
 }
 
-/// Whether `text` occurs in the comment, author, id or matchers of `silence`.
+/// Whether `text` occurs in the comment, author, id, annotations or matchers of `silence`.
 fn has_text(silence: &Silence, text: &str) -> bool {
     let mut matchers = silence.matcher_sets.iter().flatten();
     contains(&silence.comment, text)
         || contains(&silence.created_by, text)
         || contains(silence.id.as_str(), text)
+        || silence.annotations.iter().any(|(name, value)| contains(name, text) || contains(value, text))
         || matchers.any(|matcher| contains(&matcher.to_string(), text))
 }
