@@ -49,14 +49,14 @@ const ORDERS: &[(&str, &str)] = &[
     (
         "web/ui/shared",
         "naming distinct terms filter filter_field link_filter receivers search held annotation_text silence_text acknowledgements waits \
-         cause forecast strip paging",
+         cause forecast former strip paging",
     ),
     ("web/ui/shared/forecast", "flushes"),
     ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),
-    ("web/ui/changes", "heartbeats lines selection group_scopes former done saving sight reschedule"),
+    ("web/ui/changes", "heartbeats lines selection group_scopes done saving sight reschedule"),
     ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
-    ("web/ui/editor", "untouched duration repeat preview editor_form mod undo"),
+    ("web/ui/editor", "untouched duration repeat subject preview editor_form conflict mod undo"),
     ("web/ui/why", "dropped decision_text checks outcomes story explanation incidents verdict ended steps why_search"),
     ("web/ui/report", "chart shift"),
     ("web/ui/cluster", "reachability ready"),

@@ -1,5 +1,7 @@
 //! A parsed request: its query, its form and its user.
 
+use sha2::{Digest as _, Sha256};
+
 use super::{
     address::{Pairs, UrlBuilder},
     back::Back,
@@ -50,6 +52,26 @@ impl PageRequest {
     #[must_use]
     pub fn back_or(&self, path: &str) -> String {
         self.back.as_ref().map_or_else(|| self.to(path), |back| back.url(self.root)).build()
+    }
+
+    /// Returns a key that identifies the posted form. It is the same on every node if the form is sent again, and
+    /// differs for another page, because each page has a token of its own.
+    #[must_use]
+    pub fn form_key(&self) -> String {
+        self.form_key_without(&[])
+    }
+
+    /// Like [`PageRequest::form_key`], for a form whose fields `ignored` may change between two clicks.
+    #[must_use]
+    pub fn form_key_without(&self, ignored: &[&str]) -> String {
+        let fields = self.form.iter().filter(|(name, _)| !ignored.contains(name));
+
+        let mut hash = Sha256::new();
+        for text in self.query.iter().chain(fields).flat_map(<[&str; 2]>::from) {
+            hash.update(text);
+            hash.update([0xff]);
+        }
+        hex::encode(hash.finalize())
     }
 
     #[must_use]

@@ -107,11 +107,13 @@ impl LocalTime {
     /// Parses the value of an input of type `datetime-local`. Also accepts seconds, and a space for the `T`.
     #[must_use]
     pub fn read_field(&self, text: &str) -> Option<Time> {
-        let text = text.trim();
-        let forms = ["%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"];
-        let local = forms.iter().find_map(|form| NaiveDateTime::parse_from_str(text, form).ok())?;
+        wall_clock_of(text).map(|local| self.moment_of(local))
+    }
 
-        (1970..=9999).contains(&local.year()).then(|| self.moment_of(local))
+    /// Whether the field's `text` names a time that the change to summer time skips.
+    #[must_use]
+    pub fn is_skipped(&self, text: &str) -> bool {
+        wall_clock_of(text).is_some_and(|local| self.local(self.moment_of(local)) != local)
     }
 
     /// Returns the next time at which it is `hour` o'clock locally, on `weekday` if one is given.
@@ -124,6 +126,12 @@ impl LocalTime {
         let matches = |date: &NaiveDate| weekday.is_none_or(|day| date.weekday() == day) && date.and_time(at) > here;
         days.into_iter().find(matches).map_or(self.now, |date| self.moment_of(date.and_time(at)))
     }
+}
+
+fn wall_clock_of(text: &str) -> Option<NaiveDateTime> {
+    let forms = ["%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"];
+    let local = forms.iter().find_map(|form| NaiveDateTime::parse_from_str(text.trim(), form).ok())?;
+    (1970..=9999).contains(&local.year()).then_some(local)
 }
 
 fn day_name(date: NaiveDate) -> &'static str {

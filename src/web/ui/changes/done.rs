@@ -4,10 +4,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use super::former::{self, SILENCES_MAX};
 use crate::{
     pipeline::dispatch::Dispatcher,
-    state::silence::{self, Silence, SilenceId, Silences, State},
+    state::silence::{self, Silence, SilenceId, Silences, State, Window},
     web::ui::{
         address::{UrlBuilder, escaped},
         context::Context,
@@ -15,7 +14,12 @@ use crate::{
         layout::Done,
         node_names::node_name,
         request::PageRequest,
-        shared::{acknowledgements::AT_ONCE_MAX, forecast::Forecast, naming::alert_summary},
+        shared::{
+            acknowledgements::AT_ONCE_MAX,
+            forecast::Forecast,
+            former::{self, SILENCES_MAX},
+            naming::alert_summary,
+        },
         snapshot::{AlertState, ShownAlert},
     },
 };
@@ -62,11 +66,11 @@ pub fn confirmation_url_at_alert(
     confirmation_url_with(request, change, ids, Some(alert), ids.iter().map(|id| ("id", id.to_string())))
 }
 
-/// Like [`confirmation_url`], for a change that Undo reverses. The URL records the times of `former`, the silences
-/// before the change.
-pub fn undoable_confirmation_url(request: &PageRequest, change: Change, former: &[Arc<Silence>]) -> UrlBuilder {
-    let ids: Vec<SilenceId> = former.iter().map(|old| old.id.clone()).collect();
-    confirmation_url_with(request, change, &ids, None, former.iter().map(|old| ("was", former::times(old))))
+/// Like [`confirmation_url`], for a change that Undo reverses. The URL records `former`, the times of the
+/// silences before the change.
+pub fn undoable_confirmation_url(request: &PageRequest, change: Change, former: &[(SilenceId, Window)]) -> UrlBuilder {
+    let ids: Vec<SilenceId> = former.iter().map(|(id, _)| id.clone()).collect();
+    confirmation_url_with(request, change, &ids, None, former.iter().map(|(id, old)| ("was", former::format(id, *old))))
 }
 
 fn confirmation_url_with(
@@ -135,19 +139,27 @@ pub fn confirmation(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatch
     let (undo_path, undo_fields) = match change {
         _ if !request.may_write() => ("", Vec::new()),
         Change::Created | Change::Restored => {
-            ("silences/expire", changed.iter().map(|silence| ("id", silence.id.to_string())).collect())
+            let fields = |silence: &Arc<Silence>| [("id", silence.id.to_string()), ("was", former::times(silence))];
+            ("silences/expire", changed.iter().flat_map(fields).collect())
         }
-        _ => ("silences/restore", undo_fields(silences, request, change)),
+        _ => ("silences/restore", undo_fields(silences, request, change, &changed)),
     };
 
     Some(Done { text: html!("{}{}", text, unreachable_nodes(cx)), undo_path, undo_fields })
 }
 
 /// The fields of the Undo form; empty if nothing can be undone.
-fn undo_fields(silences: &Silences, request: &PageRequest, change: Change) -> Vec<(&'static str, String)> {
+fn undo_fields(
+    silences: &Silences,
+    request: &PageRequest,
+    change: Change,
+    changed: &[Arc<Silence>],
+) -> Vec<(&'static str, String)> {
     let texts = request.query.all("was").take(SILENCES_MAX);
     if change != Change::Expired {
-        return texts.map(|text| ("times", text.to_owned())).collect();
+        let fields =
+            |(text, silence): (&str, &Arc<Silence>)| [("times", text.to_owned()), ("was", former::times(silence))];
+        return texts.zip(changed).flat_map(fields).collect();
     }
 
     let restorable = texts.filter(|text| former::expired(silences, request, text).is_some());

@@ -58,6 +58,11 @@ impl Line {
         }
     }
 
+    /// Whether the value begins or ends with white space, which cannot be seen without quotes.
+    pub fn has_outer_blank(&self) -> bool {
+        self.value != self.value.trim()
+    }
+
     pub fn limits_label_names(&self) -> bool {
         limits_label_names(&self.name, self.op, &self.value)
     }
@@ -84,6 +89,8 @@ impl Line {
         let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
             let first: Vec<&str> = self.value.split('|').take(2).collect();
             format!("{} or {} more", cut(&first.join("|"), 100), alternatives - 2)
+        } else if self.has_outer_blank() {
+            format!("\"{}\"", cut(&self.value, 120))
         } else {
             cut(&self.value, 120)
         };

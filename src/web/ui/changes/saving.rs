@@ -5,7 +5,7 @@ use http::{HeaderValue, StatusCode, header};
 
 use super::lines::Lines;
 use crate::{
-    state::silence::{self, Draft, Schedule, SetError, Silence, SilenceId, Silences, State, User},
+    state::silence::{self, Draft, Schedule, SetError, Silence, SilenceId, Silences, User},
     web::{
         api::Answer,
         ui::{
@@ -45,20 +45,30 @@ pub fn draft_of(silence: &Silence) -> Draft {
     }
 }
 
-/// Saves `draft` as a silence, and returns its id. If the silence repeats and is active at once, its next occurrence is
-/// a second, pending silence. That id is returned too, because Undo has to expire both.
-pub async fn set(silences: &Silences, draft: Draft, user: &User) -> Result<Vec<SilenceId>, SetError> {
-    let schedule = Schedule::parse(&draft.comment).ok().flatten().map(|(schedule, _)| schedule);
-    let id = silences.set(draft, user).await?;
-    let Some((saved, State::Active)) = silences.get(id.as_str()) else { return Ok(vec![id]) };
-    let Some(schedule) = schedule else { return Ok(vec![id]) };
+/// Saves `draft` as a silence, and returns its id, or for a series [its ids](with_next). A request with the same `key`
+/// creates no second silence, on whichever node it arrives.
+pub async fn set(silences: &Silences, draft: Draft, user: &User, key: &str) -> Result<Vec<SilenceId>, SetError> {
+    let is_series = matches!(Schedule::parse(&draft.comment), Ok(Some(_)));
+    let id = silences.set_once(draft, user, key).await?;
+    Ok(if is_series { with_next(silences, id) } else { vec![id] })
+}
 
-    let next = silences.query(&silence::Query::default()).into_iter().find(|(other, state)| {
-        *state == State::Pending
-            && other.matcher_sets == saved.matcher_sets
-            && other.schedule().is_some_and(|(other, _)| other == schedule)
-    });
-    Ok(std::iter::once(id).chain(next.map(|(next, _)| next.id.clone())).collect())
+/// Returns `id`, and if that silence is the running window of a series, also the id of the next window. Undo has to
+/// expire both.
+pub fn with_next(silences: &Silences, id: SilenceId) -> Vec<SilenceId> {
+    let next = silences.get(id.as_str()).and_then(|(saved, _)| next_window(silences, &saved));
+    std::iter::once(id).chain(next).collect()
+}
+
+/// Returns the id of the pending silence that continues the series of which `window` is a part.
+pub fn next_window(silences: &Silences, window: &Silence) -> Option<SilenceId> {
+    let schedule = window.former_schedule()?;
+    let pending = silences.query(&silence::Query { active: false, expired: false, ..silence::Query::default() });
+
+    let (next, _) = pending.into_iter().find(|(other, _)| {
+        other.matcher_sets == window.matcher_sets && other.schedule().is_some_and(|(other, _)| other == schedule)
+    })?;
+    Some(next.id.clone())
 }
 
 /// Sets the cookie from which later silences and acknowledgements take their author.

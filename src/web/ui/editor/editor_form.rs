@@ -1,22 +1,22 @@
 //! The fields of the silence editor: their defaults, and turning them into a draft. The matchers are in `lines`.
 
-use std::sync::Arc;
-
 use chrono::{Datelike as _, TimeDelta, Weekday};
 
 use super::{
     duration,
     preview::{Preview, Times},
     repeat::{self, Repeat},
+    subject::Subject,
     untouched,
 };
 use crate::{
     alert::Fingerprint,
     base::clock::{Time, delta},
+    go::text::format_prometheus_duration,
     pipeline::dispatch::Dispatcher,
     state::silence::{ACK_PREFIX, Draft, Schedule, Silence, State},
     web::ui::{
-        address::{Pairs, escaped},
+        address::Pairs,
         changes::{
             group_scopes::GroupScopes,
             lines::Lines,
@@ -34,6 +34,9 @@ use crate::{
 /// The preset durations of the field `d`, each as value, label and number of minutes.
 const LENGTHS: [(&str, &str, i64); 4] =
     [("30m", "30 min", 30), ("1h", "1 h", 60), ("2h", "2 h", 120), ("8h", "8 h", 480)];
+/// The choices of the field `d` that end at the first 08:00 after the start, each as value, label and weekday.
+const MORNINGS: [(&str, &str, Option<Weekday>); 2] =
+    [("morning", "until 08:00", None), ("monday", "until Mon 08:00", Some(Weekday::Mon))];
 const LENGTH: &str = "2h";
 /// The maximum duration that the editor fills in, or accepts as typed text.
 const SILENCE_MAX: TimeDelta = TimeDelta::days(3650);
@@ -46,8 +49,8 @@ pub struct Form {
     pub scopes: Vec<Scope>,
     /// The introductory sentence, which says where the defaults come from.
     pub lead: Html,
-    /// The value of the selected radio button for the silence's duration: a preset from [`LENGTHS`], `morning`,
-    /// `monday`, or `x` for an exact end time.
+    /// The value of the selected radio button for the silence's duration: a preset from [`LENGTHS`] or
+    /// [`MORNINGS`], or `x` for an exact end time.
     pub length: String,
     /// The silence's duration as the user typed it. Unless it is empty, it overrides the selected preset duration.
     pub typed: String,
@@ -60,6 +63,8 @@ pub struct Form {
     pub annotations: Vec<(String, String)>,
     /// Whether the user has confirmed a silence that matches everything.
     pub sure: bool,
+    /// The version of the edited silence that the form was filled in from (see `conflict`). Empty for a new silence.
+    pub version: String,
 }
 
 /// A radio button of the duration.
@@ -74,21 +79,12 @@ pub struct Length {
     pub end: String,
 }
 
-/// What the editor works on: a new silence, an existing one, or a copy.
-pub enum Subject {
-    New,
-    /// An existing silence that is active or pending.
-    Edit(Arc<Silence>, State),
-    /// A copy of an expired silence.
-    Again(Arc<Silence>),
-}
-
 impl Form {
     /// Parses a submitted form.
     pub fn read(pairs: &Pairs, request: &PageRequest) -> Self {
         let text = |name: &str| pairs.last(name).unwrap_or_default().to_owned();
         let is_length =
-            |text: &str| matches!(text, "morning" | "monday") || LENGTHS.iter().any(|known| known.0 == text);
+            |text: &str| MORNINGS.iter().any(|known| known.0 == text) || LENGTHS.iter().any(|known| known.0 == text);
         let annotations = pairs.all("an").zip(pairs.all("av")).map(|(name, value)| (name.to_owned(), value.to_owned()));
 
         // A form that shows a typed duration has no radio button selected. If one is selected now, it is the later
@@ -97,7 +93,7 @@ impl Form {
         let is_replaced = pairs.has("d") && shown == pairs.text("for");
         let unselected = if shown.is_some() { "x" } else { LENGTH };
 
-        Form {
+        let mut form = Form {
             lines: Lines::read(pairs),
             each: selection::fingerprints(pairs.all("each")),
             scopes: Vec::new(),
@@ -111,7 +107,16 @@ impl Form {
             author: request.user.name.clone().unwrap_or_else(|| text("author")),
             annotations: annotations.filter(|(name, value)| !name.is_empty() || !value.is_empty()).collect(),
             sure: pairs.has("sure"),
+            version: text("version"),
+        };
+
+        // Editing the end selects "exact". The script does that in the browser, and without it `shown_end` is sent.
+        let is_end_edited = pairs.last("shown_end").is_some_and(|shown| shown != form.ends && !form.ends.is_empty());
+        if is_end_edited && shown == pairs.text("for") {
+            "x".clone_into(&mut form.length);
+            form.typed.clear();
         }
+        form
     }
 
     fn new(request: &PageRequest, lines: Lines) -> Self {
@@ -129,16 +134,12 @@ impl Form {
             author: request.user.name.clone().or_else(|| request.author.clone()).unwrap_or_default(),
             annotations: Vec::new(),
             sure: false,
+            version: String::new(),
         };
 
         let wanted = request.query.text("for").unwrap_or_default().trim();
         if let Some(length) = duration::parse(wanted).map(delta) {
-            form.set_end(&request.time, request.time.now + length.min(SILENCE_MAX));
-            match LENGTHS.iter().find(|(.., minutes)| length == TimeDelta::minutes(*minutes)) {
-                Some((value, ..)) => form.length = (*value).to_owned(),
-                None if length <= SILENCE_MAX => form.typed = wanted.to_owned(),
-                None => {}
-            }
+            form.set_length(&request.time, length, wanted);
         }
         form
     }
@@ -190,6 +191,11 @@ impl Form {
         !self.scopes.is_empty() && self.scopes.iter().all(|scope| !scope.is_chosen)
     }
 
+    /// Whether the field of the end counts, and not a duration.
+    pub fn has_exact_end(&self) -> bool {
+        self.length == "x" && self.typed.is_empty()
+    }
+
     pub fn selected<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s ShownAlert> {
         self.each.iter().filter_map(|id| snapshot.find(*id)).collect()
     }
@@ -222,9 +228,16 @@ impl Form {
 
         let time = &cx.request.time;
         let start = self.start(time, subject.silence()).ok().flatten();
-        match self.end(time, start, subject.silence()) {
-            Ok(end) => preview.end_field = time.field(end),
-            Err(error) => preview.end = html!("<span class=\"crit\">{}</span>", error),
+        if let Ok(end) = self.end(time, start, subject.silence()) {
+            preview.end_field = time.field(end);
+        }
+        // On a phone the preview is off the screen, so the error is also shown below the times and beside the button.
+        let says_so = times.end.is_some_and(|end| end <= time.now) && !self.defines_series();
+        if let Some(error) = errors.first()
+            && !says_so
+        {
+            preview.end = html!("<span class=\"crit\">{}</span>", error);
+            preview.end_short.clone_from(&preview.end);
         }
         preview.blocks.extend(errors);
         preview
@@ -253,8 +266,10 @@ impl Form {
         if !errors.is_empty() || self.lines.errors().next().is_some() {
             return Err(errors);
         }
-        if preview.is_wide && !self.sure {
-            return Err(vec![html!("<b>This silences everything.</b> If that is meant, say so below.")]);
+        if let Some(words) = preview.too_wide
+            && !self.sure
+        {
+            return Err(vec![html!("<b>{}</b> If that is meant, say so below.", words)]);
         }
 
         Ok(Draft {
@@ -270,16 +285,24 @@ impl Form {
 
     /// Returns the comment to store in the silence: the user's text, preceded by `schedule` if the silence repeats.
     fn full_comment(&self, subject: &Subject, schedule: Option<Schedule>) -> String {
-        let text = untouched::text(&self.comment, subject.source().map(free_text));
-        match (subject.source(), schedule) {
-            (Some(old), _) if schedule == subject.schedule() && text == free_text(old) => old.comment.to_string(),
+        let text = untouched::text(&self.comment, subject.comment());
+        match (subject, schedule) {
+            (Subject::Edit(old, _) | Subject::Running(old, _), _)
+                if schedule == subject.schedule() && subject.comment() == Some(&*text) =>
+            {
+                old.comment.to_string()
+            }
+            // The schedule in front marks the silence as a window of its series.
+            (Subject::Running(old, _), _) => {
+                old.former_schedule().map(|schedule| format!("{schedule} {text}")).unwrap_or(text)
+            }
             (_, Some(schedule)) if matches!(Schedule::parse(&text), Ok(None)) => schedule.comment(&text),
             _ => text,
         }
     }
 
-    /// Returns the radio buttons of the duration. If the next morning is Monday's, only one of the two is offered.
-    pub fn lengths(&self, time: &LocalTime) -> Vec<Length> {
+    /// Returns the radio buttons of the duration.
+    pub fn lengths(time: &LocalTime) -> Vec<Length> {
         let mut lengths = Vec::from(LENGTHS.map(|(value, text, minutes)| Length {
             value,
             text: text.to_owned(),
@@ -287,54 +310,65 @@ impl Form {
             end: time.field(time.now + TimeDelta::minutes(minutes)),
         }));
 
-        let morning = time.next(8, None);
-        let monday = time.next(8, Some(Weekday::Mon));
-        let mut mornings = vec![("morning", morning), ("monday", monday)];
-        if morning == monday {
-            mornings.remove(usize::from(self.length != "monday"));
-        }
-        lengths.extend(mornings.into_iter().map(|(value, at)| Length {
+        lengths.extend(MORNINGS.map(|(value, text, day)| Length {
             value,
-            text: format!("until {}", time.short(at).text()),
+            text: text.to_owned(),
             minutes: 0,
-            end: time.field(at),
+            end: time.field(time.next(8, day)),
         }));
 
         lengths.push(Length { value: "x", text: "exact".to_owned(), minutes: 0, end: String::new() });
         lengths
     }
 
-    /// Returns the form filled in from an existing `silence`. The query parameter `extend` moves its end.
-    pub fn of(request: &PageRequest, silence: &Silence, state: State) -> Self {
+    /// Returns the form filled in from `silence`, the source of `subject`.
+    pub fn of(request: &PageRequest, subject: &Subject, silence: &Silence) -> Self {
         let time = &request.time;
         let mut form = Form {
-            repeat: if silence.schedule().is_some() { Repeat::Unchanged } else { Repeat::Never },
-            comment: free_text(silence).to_owned(),
+            repeat: if subject.schedule().is_some() { Repeat::Unchanged } else { Repeat::Never },
+            comment: subject.comment().unwrap_or_default().to_owned(),
             author: request.user.name.clone().unwrap_or_else(|| silence.created_by.to_string()),
             annotations: silence.annotations.iter().map(|(name, value)| (name.clone(), value.clone())).collect(),
             ..Form::new(request, Lines::of_matchers(silence.matchers().unwrap_or_default()))
         };
 
-        let extended = request.query.text("extend").and_then(duration::parse);
-        match (state, extended) {
-            (State::Expired, _) => form.set_end(
-                time,
-                time.now + (silence.ends_at - silence.starts_at).clamp(TimeDelta::minutes(1), SILENCE_MAX),
-            ),
-            (_, Some(by)) => form.set_end(time, silence.ends_at + delta(by).min(SILENCE_MAX)),
-            (_, None) => form.set_end(time, silence.ends_at),
+        if subject.silence().is_some() {
+            form.set_end(time, silence.ends_at);
+            if matches!(subject, Subject::Edit(_, State::Pending)) {
+                form.starts = time.field(silence.starts_at);
+            }
+            return form;
         }
 
-        if state == State::Expired
-            && request.user.name.is_none()
+        // Ending a silence overwrites its planned length, so its copy keeps the default.
+        if !silence.was_ended() {
+            let minutes = (((silence.ends_at - silence.starts_at).num_seconds() + 30) / 60).max(1);
+            let text = format_prometheus_duration(std::time::Duration::from_secs(60 * minutes.unsigned_abs()));
+            form.set_length(time, TimeDelta::minutes(minutes), &text);
+        }
+        if request.user.name.is_none()
             && let Some(author) = &request.author
         {
             form.author.clone_from(author);
         }
-        if state == State::Pending {
-            form.starts = time.field(silence.starts_at);
-        }
         form
+    }
+
+    /// Moves the end of `silence` by the query parameter `extend`, if there is one.
+    pub fn extend(&mut self, request: &PageRequest, silence: &Silence) {
+        if let Some(by) = request.query.text("extend").and_then(duration::parse) {
+            self.set_end(&request.time, silence.ends_at + delta(by).min(SILENCE_MAX));
+        }
+    }
+
+    /// Selects the preset for `length`, or else types it in as `text`.
+    fn set_length(&mut self, time: &LocalTime, length: TimeDelta, text: &str) {
+        self.set_end(time, time.now + length.min(SILENCE_MAX));
+        match LENGTHS.iter().find(|(.., minutes)| length == TimeDelta::minutes(*minutes)) {
+            Some((value, ..)) => self.length = (*value).to_owned(),
+            None if length <= SILENCE_MAX => self.typed = text.to_owned(),
+            None => {}
+        }
     }
 
     fn set_end(&mut self, time: &LocalTime, at: Time) {
@@ -343,40 +377,58 @@ impl Form {
         self.ends = time.field(at);
     }
 
+    /// Whether the start and end give a series its weekday and times. They may then have passed.
+    fn defines_series(&self) -> bool {
+        self.repeat.uses_times() && matches!(Schedule::parse(self.comment.trim()), Ok(None))
+    }
+
     /// Returns the start of the silence, or `None` for now. `subject` is the edited silence, whose start cannot change
     /// once it has begun.
     fn start(&self, time: &LocalTime, subject: Option<&Silence>) -> Result<Option<Time>, Html> {
-        match subject {
-            Some(old) if old.starts_at <= time.now || self.starts == time.field(old.starts_at) => {
-                Ok(Some(old.starts_at))
+        let is_empty = self.starts.trim().is_empty();
+        if let Some(old) = subject {
+            let has_begun = old.starts_at <= time.now;
+            if self.starts == time.field(old.starts_at) || (has_begun && is_empty) {
+                return Ok(Some(old.starts_at));
             }
-            _ if self.starts.trim().is_empty() => Ok(None),
-            _ => match time.read_field(&self.starts) {
-                Some(at) => Ok((at > time.now).then_some(at)),
-                None => Err(html!("The start is no time; leave it empty for now.")),
-            },
+            if has_begun {
+                return Err(html!("<b>The start cannot change:</b> the silence began {}.", time.short(old.starts_at)));
+            }
+        }
+        if is_empty {
+            return Ok(None);
+        }
+
+        let at = read_time(time, &self.starts, "The start is no time; leave it empty for now.")?;
+        if at > time.now || self.defines_series() {
+            Ok(Some(at))
+        } else if time.field(at) == time.field(time.now) {
+            // The field has no seconds, so the present minute means now.
+            Ok(None)
+        } else {
+            Err(html!("<b>The start has passed</b>, {}. Leave it empty to begin now.", time.short(at)))
         }
     }
 
     fn end(&self, time: &LocalTime, start: Option<Time>, subject: Option<&Silence>) -> Result<Time, Html> {
-        let from = start.unwrap_or(time.now).max(time.now);
+        // The duration of a silence that has begun counts from now.
+        let has_begun = subject.is_some_and(|old| old.starts_at <= time.now);
+        let from = if has_begun { time.now } else { start.unwrap_or(time.now) };
         if !self.typed.is_empty() {
             return self.typed_end(from);
         }
         if let Some((.., minutes)) = LENGTHS.iter().find(|(value, ..)| *value == self.length) {
             return Ok(from + TimeDelta::minutes(*minutes));
         }
-        match self.length.as_str() {
-            "morning" => return Ok(time.next(8, None)),
-            "monday" => return Ok(time.next(8, Some(Weekday::Mon))),
-            _ => {}
+        if let Some((.., day)) = MORNINGS.iter().find(|(value, ..)| *value == self.length) {
+            return Ok(LocalTime { now: from, ..*time }.next(8, *day));
         }
 
         // The field has no seconds, so keep the stored end if the field was not edited.
         if let Some(old) = subject.filter(|old| self.ends == time.field(old.ends_at)) {
             return Ok(old.ends_at);
         }
-        time.read_field(&self.ends).ok_or_else(|| html!("The end is no time. It is written like 2026-11-22 05:58."))
+        read_time(time, &self.ends, "The end is no time. It is written like 2026-11-22 05:58.")
     }
 
     fn typed_end(&self, from: Time) -> Result<Time, Html> {
@@ -405,8 +457,9 @@ impl Form {
         let mut times = Times { start, end, schedule: None, is_acknowledgement };
         let Some(end) = end else { return (times, errors) };
 
+        let is_past = end <= time.now && !self.defines_series();
         let schedule = match Schedule::parse(comment) {
-            _ if end <= time.now => Err(html!("<b>It would end in the past</b>, {}.", time.clock(end))),
+            _ if is_past => Err(html!("<b>It would end in the past</b>, {}.", time.clock(end))),
             _ if start.is_some_and(|start| start >= end) => Err(html!("<b>It would end before it begins.</b>")),
             // A schedule that is typed into the comment takes precedence.
             Ok(Some((typed, _))) => Ok(Some(typed)),
@@ -414,60 +467,32 @@ impl Form {
             Err(error) => Err(repeat::invalid(&error)),
         };
         match schedule {
+            Ok(Some(_)) if matches!(subject, Subject::Running(..)) => {
+                errors.push(html!("<b>This is a window of a series.</b> To change how it repeats, edit the series."));
+            }
             Ok(schedule) => times.schedule = schedule,
             Err(error) => errors.push(error),
         }
 
-        // A new schedule sets the times. With an unchanged one, the fields move the next window.
-        let new = times.schedule.filter(|schedule| old.is_none() || Some(*schedule) != subject.schedule());
-        if let Some(window) = new.and_then(|schedule| schedule.window_at(time.now)) {
-            times.start = (window.starts_at > time.now).then_some(window.starts_at);
+        // A new series begins with its first window from the start on. With an unchanged schedule, the fields move the
+        // next window.
+        let from = start.map_or(time.now, |start| start.max(time.now));
+        let has_passed = start.is_some_and(|start| start <= time.now);
+        let new =
+            times.schedule.filter(|schedule| old.is_none() || has_passed || Some(*schedule) != subject.schedule());
+        if let Some(window) = new.and_then(|schedule| schedule.window_at(from)) {
+            times.start = Some(window.starts_at.max(from)).filter(|start| *start > time.now);
             times.end = Some(window.ends_at);
         }
         (times, errors)
     }
 }
 
-/// Returns the comment of `silence` without its schedule.
-fn free_text(silence: &Silence) -> &str {
-    silence.schedule().map_or(&*silence.comment, |(_, text)| text)
-}
-
-impl Subject {
-    /// The silence that the form was filled in from.
-    pub fn source(&self) -> Option<&Silence> {
-        match self {
-            Subject::Edit(silence, _) | Subject::Again(silence) => Some(silence),
-            Subject::New => None,
-        }
+/// Parses the field `text`. `unreadable` is the message for a text that is no time.
+fn read_time(time: &LocalTime, text: &str, unreadable: &str) -> Result<Time, Html> {
+    if time.is_skipped(text) {
+        let text = text.replace('T', " ");
+        return Err(html!("<b>There is no {}:</b> the clocks are put forward then.", Shown(&text)));
     }
-
-    pub fn schedule(&self) -> Option<Schedule> {
-        Some(self.source()?.schedule()?.0)
-    }
-
-    /// Returns the existing silence that saving changes, or `None` if saving creates a new one.
-    pub fn silence(&self) -> Option<&Silence> {
-        match self {
-            Subject::Edit(silence, _) => Some(silence),
-            Subject::New | Subject::Again(_) => None,
-        }
-    }
-
-    pub fn path(&self) -> String {
-        match self {
-            Subject::New => "silences/new".to_owned(),
-            Subject::Edit(silence, _) | Subject::Again(silence) => {
-                format!("silences/{}/edit", escaped(silence.id.as_str()))
-            }
-        }
-    }
-
-    pub fn words(&self) -> (&'static str, &'static str) {
-        match self {
-            Subject::New => ("New silence", "Create silence"),
-            Subject::Edit(..) => ("Edit silence", "Change silence"),
-            Subject::Again(_) => ("Silence again", "Create silence"),
-        }
-    }
+    time.read_field(text).ok_or_else(|| Html::of(unreadable))
 }

@@ -1,11 +1,14 @@
 //! The silence editor: the page, and saving it. The fields are in `editor_form`, their effect in `preview`.
 //!
-//! The form works without the script. After an error it is shown again with everything that was typed.
+//! The form works without the script. After an error it is shown again with everything that was typed. That also
+//! happens if the silence has changed meanwhile (`conflict`).
 
+mod conflict;
 mod duration;
 mod editor_form;
 mod preview;
 mod repeat;
+mod subject;
 pub(super) mod undo;
 mod untouched;
 
@@ -15,9 +18,10 @@ use askama::Template;
 use http::StatusCode;
 
 use self::{
-    editor_form::{Form, Length, Subject},
+    editor_form::{Form, Length},
     preview::Preview,
     repeat::Repeat,
+    subject::Subject,
 };
 use super::{
     changes::{
@@ -34,7 +38,7 @@ use super::{
 use crate::{
     alert::Fingerprint,
     pipeline::dispatch::Dispatcher,
-    state::silence::{Draft, SetError, Silence, SilenceId, Silences, State},
+    state::silence::{Draft, SetError, Silence, SilenceId, Silences},
     web::api::Answer,
 };
 
@@ -46,12 +50,16 @@ struct EditorPage {
     form: Form,
     lengths: Vec<Length>,
     repeats: Vec<(&'static str, String, bool)>,
+    /// For the running window of a series, the URL of the editor of that series.
+    series: Option<String>,
     starts_fixed: Option<Html>,
     login: Option<String>,
     action: String,
     back: String,
     preview_at: String,
     preview: Preview,
+    /// Identifies the matchers and the alerts of the preview. See [`unseen_effect`].
+    previewed: String,
     errors: Vec<Html>,
     needs_confirmation: bool,
     button: &'static str,
@@ -66,19 +74,10 @@ struct PreviewFragment {
     preview: Preview,
 }
 
-fn subject(silences: &Silences, id: Option<&str>) -> Option<Subject> {
-    let Some(id) = id else { return Some(Subject::New) };
-    let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
-    let (silence, state) = silences.get(&id)?;
-    silence.matchers()?;
-
-    Some(if state == State::Expired { Subject::Again(silence) } else { Subject::Edit(silence, state) })
-}
-
 /// Renders the editor for a new silence, or for the silence `id`.
 pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: Option<&str>) -> Answer {
     let request = cx.request;
-    let Some(subject) = subject(silences, id) else {
+    let Some(subject) = Subject::find(silences, id) else {
         return cx.not_found("There is no silence of this id that can be edited.");
     };
     if !request.may_write() {
@@ -94,8 +93,13 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
             selection::limit_to_rights(cx, &mut form.lines);
             form
         }
-        Subject::Edit(silence, state) => Form::of(request, silence, *state),
-        Subject::Again(silence) => Form::of(request, silence, State::Expired),
+        Subject::Edit(silence, _) | Subject::Running(silence, _) => {
+            let mut form = Form::of(request, &subject, silence);
+            form.version = conflict::version(&form);
+            form.extend(request, silence);
+            form
+        }
+        Subject::Again(silence) => Form::of(request, &subject, silence),
     };
     form_page(cx, dispatcher, &subject, form, Vec::new(), StatusCode::OK)
 }
@@ -128,8 +132,9 @@ fn form_page(
     let page = EditorPage {
         layout: cx.layout(Tab::Silences, title),
         title,
-        lengths: form.lengths(time),
+        lengths: Form::lengths(time),
         repeats: form.repeat.choices(subject.schedule()),
+        series: subject.series_path().map(|path| request.to(&path).with("back", &request.back_field()).build()),
         starts_fixed,
         login: request.user.name.clone(),
         action: request.to(&subject.path()).build(),
@@ -138,12 +143,13 @@ fn form_page(
             let to = request.to("ui/preview").with("up", &request.root.matches("..").count().to_string());
             subject.source().map_or(to.clone(), |old| to.with("own", old.id.as_str())).build()
         },
-        needs_confirmation: preview.is_wide,
+        needs_confirmation: preview.too_wide.is_some(),
+        previewed: format!("{}.{}", conflict::hash_of_matchers(&form.lines), preview.matched),
         preview,
         errors,
         button: if form.each.len() > 1 { "Create silences" } else { button },
         selected: form.selected(cx.snapshot).into_iter().map(labels).collect(),
-        is_new: !matches!(subject, Subject::Edit(..)),
+        is_new: subject.silence().is_none(),
         form,
     };
     render(status, &page)
@@ -153,7 +159,7 @@ fn form_page(
 pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
     let request = cx.request;
     let mut form = Form::read(&request.query, request);
-    let subject = subject(silences, request.query.text("own")).unwrap_or(Subject::New);
+    let subject = Subject::find(silences, request.query.text("own")).unwrap_or(Subject::New);
     let preview = form.preview(cx, dispatcher, &subject);
     render(StatusCode::OK, &PreviewFragment { preview })
 }
@@ -168,7 +174,7 @@ pub async fn save(
 ) -> Answer {
     let request = cx.request;
 
-    let Some(subject) = subject(silences, id) else {
+    let Some(subject) = Subject::find(silences, id) else {
         return cx.not_found("There is no silence of this id that can be edited; it may have been removed meanwhile.");
     };
     let mut form = Form::read(&request.form, request);
@@ -176,30 +182,47 @@ pub async fn save(
         return form_page(cx, dispatcher, &subject, form, vec![stale_form()], StatusCode::FORBIDDEN);
     }
 
-    let draft = match form.draft(cx, dispatcher, &subject) {
+    // The script writes the end that follows from a duration into its field, perhaps between two clicks.
+    let key = if form.has_exact_end() { request.form_key() } else { request.form_key_without(&["ea"]) };
+
+    // The silence that this form has made on its first arrival is no conflict.
+    if let Some(id) = silences.created_for(&key) {
+        let change = if form.version.is_empty() { Change::Created } else { Change::Edited };
+        return confirmation(cx, &subject, &form, change, &saving::with_next(silences, id));
+    }
+
+    let conflict = conflict::catch_up(request, &subject, &mut form);
+    let draft = form.draft(cx, dispatcher, &subject);
+    if let Some(conflict) = conflict {
+        return match (subject.silence(), draft) {
+            (Some(stored), Ok(draft)) if conflict::is_saved(&draft, stored) => {
+                confirmation(cx, &subject, &form, Change::Edited, std::slice::from_ref(&stored.id))
+            }
+            _ => form_page(cx, dispatcher, &subject, form, vec![conflict], StatusCode::CONFLICT),
+        };
+    }
+
+    let draft = match draft {
         Ok(draft) => draft,
         Err(errors) => {
             return form_page(cx, dispatcher, &subject, form, errors, StatusCode::UNPROCESSABLE_ENTITY);
         }
     };
+    if let Some(notice) = unseen_effect(cx, dispatcher, &subject, &mut form) {
+        return form_page(cx, dispatcher, &subject, form, vec![notice], StatusCode::CONFLICT);
+    }
 
     let selected = form.each.len();
-    let author = draft.created_by.clone();
     let saved = if form.each.is_empty() {
-        saving::set(silences, draft, &request.user).await
+        saving::set(silences, draft, &request.user, &key).await
     } else {
-        save_each(cx, silences, &draft, &mut form.each).await
+        save_each(cx, silences, &draft, &mut form.each, &key).await
     };
 
     match saved {
         Ok(ids) => {
             let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
-            let mut answer = see_other(&done::confirmation_url(request, change, &ids).build());
-            // Editing a colleague's silence must not make that colleague the author of the next one.
-            if subject.source().is_none_or(|old| *old.created_by != author) {
-                saving::remember_author(request, &author, &mut answer);
-            }
-            answer
+            confirmation(cx, &subject, &form, change, &ids)
         }
         Err(error) => {
             let (status, mut words) = refusal(&error);
@@ -211,6 +234,37 @@ pub async fn save(
     }
 }
 
+/// Redirects to the page that confirms `change`, and remembers the form's author.
+fn confirmation(cx: &Context<'_>, subject: &Subject, form: &Form, change: Change, ids: &[SilenceId]) -> Answer {
+    let mut answer = see_other(&done::confirmation_url(cx.request, change, ids).build());
+
+    // Editing a colleague's silence must not make that colleague the author of the next one.
+    let former = subject.source().map(|old| &*old.created_by);
+    let author = untouched::line(&form.author, former);
+    if former != Some(&*author) {
+        saving::remember_author(cx.request, &author, &mut answer);
+    }
+    answer
+}
+
+/// Returns a message if the form's lines were changed after its preview was made, and now match other alerts. Only a
+/// form without the script sends the field `previewed`, because the script keeps the preview current.
+fn unseen_effect(cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject, form: &mut Form) -> Option<Html> {
+    let (matchers, alerts) = cx.request.form.text("previewed")?.split_once('.')?;
+    if matchers == conflict::hash_of_matchers(&form.lines) {
+        return None;
+    }
+
+    let preview = form.preview(cx, dispatcher, subject);
+    (preview.matched != 0 && alerts != preview.matched.to_string()).then(|| {
+        html!(
+            "<b>Not saved yet: these lines match other alerts than the preview showed.</b> {}. If that is meant, save \
+             again.",
+            preview.headline
+        )
+    })
+}
+
 /// Saves a separate silence for each of `alerts`. Each is a copy of `draft` that matches only its alert. After an
 /// error, `alerts` keeps only the alerts that got no silence.
 async fn save_each(
@@ -218,6 +272,7 @@ async fn save_each(
     silences: &Silences,
     draft: &Draft,
     alerts: &mut Vec<Fingerprint>,
+    key: &str,
 ) -> Result<Vec<SilenceId>, SetError> {
     let selected: Vec<&ShownAlert> = alerts.iter().filter_map(|id| cx.snapshot.find(*id)).collect();
     selection::check_rights(&cx.request.user, &selected)?;
@@ -226,7 +281,7 @@ async fn save_each(
     while let Some(id) = alerts.last() {
         let lines = cx.snapshot.find(*id).and_then(|alert| selection::allowed_exact_lines(cx, &[alert]));
         let draft = Draft { id: None, matchers: lines.unwrap_or_default().matchers(), ..draft.clone() };
-        created.extend(saving::set(silences, draft, &cx.request.user).await?);
+        created.extend(saving::set(silences, draft, &cx.request.user, &format!("{key} {id}")).await?);
         alerts.pop();
     }
     Ok(created)
@@ -236,8 +291,9 @@ async fn save_each(
 pub fn not_restored(cx: &Context<'_>, dispatcher: &Dispatcher, old: &Arc<Silence>, error: &SetError) -> Answer {
     let request = cx.request;
     let (status, words) = refusal(error);
-    let form = Form::of(request, old, State::Expired);
-    form_page(cx, dispatcher, &Subject::Again(Arc::clone(old)), form, vec![words], status)
+    let subject = Subject::Again(Arc::clone(old));
+    let form = Form::of(request, &subject, old);
+    form_page(cx, dispatcher, &subject, form, vec![words], status)
 }
 
 fn labels(alert: &ShownAlert) -> Vec<Html> {

@@ -47,8 +47,10 @@ pub struct Preview {
     pub warnings: Vec<Html>,
     /// Errors that prevent saving.
     pub blocks: Vec<Html>,
-    /// Whether the form matches all alerts, and therefore needs a confirmation.
-    pub is_wide: bool,
+    /// If the form matches so much that it needs a confirmation, a sentence that says how much.
+    pub too_wide: Option<&'static str>,
+    /// A hash of the alerts that the form matches, or 0 for none.
+    pub matched: u64,
     /// The effect of each matcher line as text, for the script.
     pub effects: Vec<String>,
 }
@@ -127,6 +129,7 @@ impl Preview {
     fn count(&mut self, cx: &Context<'_>, tally: &Tally<'_>, own: Option<&SilenceId>) {
         let Context { request, snapshot, .. } = *cx;
         let n = tally.matching.len();
+        self.matched = tally.matching.iter().fold(0, |sum, alert| sum.wrapping_add(alert.entry.fingerprint().0));
         self.headline = if n == 0 {
             "Silences nothing now".to_owned()
         } else {
@@ -235,16 +238,23 @@ impl Preview {
         let any_name =
             chosen.iter().all(|matcher| ["x", "Zz-9", "🔔 any"].iter().all(|value| matcher.matches_value(value)));
         if any_name || (all > 1 && tally.matching.len() == all) {
-            self.is_wide = true;
-            let words = if any_name {
-                "This matches every alert, also those to come."
-            } else {
-                "This silences every alert that there is now."
+            let fits_all = |matcher: &&Matcher| {
+                matcher.op().is_equal() && (matcher.name() == "alertname" || matcher.matches_empty())
             };
+            let (words, refusal) = if !any_name {
+                ("This silences every alert that there is now.", "This silences every alert that there is now.")
+            } else if chosen.iter().all(fits_all) {
+                ("This matches every alert, also those to come.", "This silences everything.")
+            } else {
+                ("This matches almost any value, also in alerts to come.", "This silence is very wide.")
+            };
+            self.too_wide = Some(refusal);
             self.warnings.push(html!("<b>{}</b> Tick a more specific line, or confirm it below.", words));
         } else if tally.matching.is_empty() {
             let similar = chosen.iter().find_map(|matcher| similar(snapshot, matcher));
-            let advice = if let Some(similar) = similar {
+            let advice = if let Some(line) = lines.chosen().find(|line| line.has_outer_blank()) {
+                html!("The value of {} begins or ends with a blank. {}", Shown(&line.name), similar)
+            } else if let Some(similar) = similar {
                 similar
             } else if chosen.iter().any(|matcher| matcher.value().contains('*')) {
                 html!("A pattern needs the operator =~, and .* for any text.")
@@ -342,7 +352,7 @@ fn similar(snapshot: &Snapshot, matcher: &Matcher) -> Option<Html> {
         return None;
     }
 
-    let wanted = matcher.value().to_lowercase();
+    let wanted = matcher.value().trim().to_lowercase();
     let values: BTreeSet<&str> =
         snapshot.alerts.iter().filter_map(|alert| alert.labels().get(matcher.name())).collect();
     let like = values.iter().filter(|value| value.to_lowercase().contains(&wanted)).take(3);

@@ -68,17 +68,12 @@ impl Repeat {
         if to <= from || to - from > TimeDelta::days(1) {
             return Err(html!("<b>A repeated silence lasts between 1 min and 24 h.</b> Change the end."));
         }
-        let schedule = Schedule::new(days, from.time(), to.time(), time.zone).map_err(|error| invalid(&error))?;
+        Schedule::new(days, from.time(), to.time(), time.zone).map(Some).map_err(|error| invalid(&error))
+    }
 
-        // A schedule has no first date, so reject one whose first window would come before the form's start.
-        let early = schedule.window_at(time.now).filter(|first| first.ends_at <= start && Some(schedule) != old);
-        match early {
-            Some(first) => Err(html!(
-                "<b>It would first begin {}, before the start.</b> Start on that day; you can skip windows afterwards.",
-                time.short(first.starts_at)
-            )),
-            None => Ok(Some(schedule)),
-        }
+    /// Whether the schedule is made from the form's start and end.
+    pub fn uses_times(self) -> bool {
+        !matches!(self, Repeat::Never | Repeat::Unchanged)
     }
 }
 
@@ -107,7 +102,7 @@ mod tests {
             (Repeat::Weekdays, 16, 24, "monday:friday 22:00-06:00"),
             (Repeat::Weekly, 0, 25, "between 1 min and 24 h"),
             (Repeat::Daily, 0, 24, "It cannot repeat"),
-            (Repeat::Daily, 44, 46, "before the start"),
+            (Repeat::Daily, 44, 46, "day 02:00-04:00"),
         ] {
             let schedule = repeat.schedule(&time, (at(start), at(end)), None);
             let text = schedule.map_or_else(|error| error.to_string(), |schedule| schedule.unwrap().to_string());

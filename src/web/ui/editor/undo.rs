@@ -11,11 +11,11 @@ use crate::{
         ui::{
             changes::{
                 done::{self, Change},
-                former::{self, SILENCES_MAX},
                 reschedule, saving,
             },
             context::Context,
             response::see_other,
+            shared::former::{self, SILENCES_MAX},
         },
     },
 };
@@ -24,7 +24,7 @@ use crate::{
 pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
     let request = cx.request;
     if let Some((id, times)) = request.form.text("times").and_then(former::parse) {
-        return reschedule::set_times(cx, silences, id, Change::Edited, |_| Some(times)).await;
+        return reschedule::set_times(cx, silences, id, Change::Edited, |_, _| Some(times)).await;
     }
 
     let wanted: Vec<_> = request
@@ -47,7 +47,8 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
             ends_at: Some(times.ends_at),
             ..saving::draft_of(old)
         };
-        match saving::set(silences, copy, &user).await {
+        // The key does not depend on the page, so Undo in a second tab makes no second copy either.
+        match saving::set(silences, copy, &user, &format!("restored {}", old.id)).await {
             Ok(ids) => created.extend(ids),
             Err(error) => return not_restored(cx, dispatcher, old, &error),
         }

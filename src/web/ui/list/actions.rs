@@ -14,7 +14,10 @@ use crate::{
     web::ui::{
         address::{UrlBuilder, escaped},
         html::{Html, number},
-        shared::acknowledgements::{AT_ONCE_MAX, is_of_colleague, is_taken},
+        shared::{
+            acknowledgements::{AT_ONCE_MAX, is_of_colleague, is_taken},
+            former,
+        },
     },
 };
 
@@ -174,7 +177,12 @@ fn for_silenced<'s>(writer: &RowWriter<'s>, members: &[Member<'s>], placement: P
     let end = |text| {
         let to =
             silences.iter().fold(request.to("silences/expire"), |to, (silence, _)| to.with("id", silence.id.as_str()));
-        let action = if asks { Action::link(text, to) } else { Action::on_silences(text, to, members) };
+        let action = if asks {
+            Action::link(text, to)
+        } else {
+            let to = silences.iter().fold(to, |to, (silence, _)| to.with("was", &former::times(silence)));
+            Action::on_silences(text, to, members)
+        };
         Action { covers: (covered > 1).then(|| format!("{}{or_more} alerts", number(covered))), ..action }
     };
 
@@ -196,7 +204,7 @@ fn extend(writer: &RowWriter<'_>, silence: &Silence, members: &[Member<'_>], ask
     Some(if asks {
         Action::link("Extend 2 h", to("edit").with("extend", "2h"))
     } else {
-        Action::on_silences("Extend 2 h", to("extend"), members)
+        Action::on_silences("Extend 2 h", to("extend").with("was", &former::times(silence)), members)
     })
 }
 

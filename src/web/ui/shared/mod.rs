@@ -7,6 +7,7 @@ pub(super) mod distinct;
 pub(super) mod filter;
 pub(super) mod filter_field;
 pub(super) mod forecast;
+pub(super) mod former;
 pub(super) mod held;
 pub(super) mod link_filter;
 pub(super) mod naming;

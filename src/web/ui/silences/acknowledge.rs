@@ -154,10 +154,12 @@ async fn save_all(
 ) -> Result<Vec<SilenceId>, (StatusCode, Html)> {
     let note = request.form.text("note").unwrap_or_default();
 
+    let form_key = request.form_key();
     let mut ids = Vec::new();
     for lines in all {
         let draft = Draft::acknowledgement(lines.matchers(), author.to_owned(), note, request.time.now);
-        match silences.set(draft, &request.user).await {
+        let key = format!("{form_key} {:?}", draft.matchers);
+        match silences.set_once(draft, &request.user, &key).await {
             Ok(id) => ids.push(id),
             Err(error) => {
                 let (status, mut words) = saving::refusal(&error);

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     pipeline::dispatch::Dispatcher,
-    state::silence::{ExpireError, Silence, Silences, State},
+    state::silence::{ExpireError, Silence, SilenceId, Silences, State, Window},
     web::{
         api::Answer,
         ui::{
@@ -28,7 +28,7 @@ use crate::{
             layout::{Layout, Tab},
             response::{render, see_other},
             severities::SeverityCounts,
-            shared::{acknowledgements::is_of_colleague, forecast::Forecast, naming::alert_summary},
+            shared::{acknowledgements::is_of_colleague, forecast::Forecast, former, naming::alert_summary},
             snapshot::ShownAlert,
         },
     },
@@ -49,7 +49,8 @@ struct ExpirePage {
     colleagues: Html,
     button: &'static str,
     silences: Vec<SilenceView>,
-    ids: Vec<String>,
+    /// The fields `id` and `was` of each silence.
+    fields: Vec<(String, String)>,
     action: String,
     keep: String,
     back: String,
@@ -116,7 +117,7 @@ fn confirmation(
         alerts: covered_alerts(cx, &chosen),
         colleagues: listing(colleagues(cx, &chosen).into_iter().map(bdi)),
         button,
-        ids: chosen.iter().map(|(silence, _)| silence.id.as_str().to_owned()).collect(),
+        fields: chosen.iter().map(|(silence, _)| (silence.id.to_string(), former::times(silence))).collect(),
         silences: views,
         action: request.to(&path).build(),
         keep: match ids {
@@ -156,6 +157,7 @@ pub async fn submit(
         return confirmation(cx, silences, dispatcher, ids, single, None);
     }
 
+    let former = former_times(cx, silences, ids);
     for (silence, _) in &chosen {
         match silences.expire(silence.id.as_str(), &request.user).await {
             Err(ExpireError::Forbidden(error)) => return saving::refused(cx, saving::refusal(&error.into())),
@@ -172,8 +174,22 @@ pub async fn submit(
         }
     }
 
-    let former: Vec<_> = chosen.into_iter().map(|(silence, _)| silence).collect();
     see_other(&done::undoable_confirmation_url(request, Change::Expired, &former).build())
+}
+
+/// Returns the times that the silences `ids` have before they are ended, for Undo. If the form arrives a second time,
+/// the silences have lost them, and they are taken from the form.
+fn former_times(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Vec<(SilenceId, Window)> {
+    let of = |id: &&str| {
+        let (silence, state) = silences.get(id)?;
+        let times = if state == State::Expired {
+            former::shown(cx.request, id).filter(|shown| shown.ends_at > cx.request.time.now)?
+        } else {
+            former::window(&silence)
+        };
+        Some((silence.id.clone(), times))
+    };
+    ids.iter().take(AT_ONCE_MAX).filter_map(of).collect()
 }
 
 fn colleagues<'c>(cx: &Context<'_>, chosen: &'c Chosen) -> BTreeSet<&'c str> {

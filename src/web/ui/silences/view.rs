@@ -12,7 +12,7 @@ use crate::{
         request::PageRequest,
         severities::SeverityCounts,
         shared::{
-            forecast,
+            forecast, former,
             naming::{affected, is_technical},
             silence_text::matchers,
         },
@@ -90,8 +90,9 @@ impl SilenceView {
     ) -> Self {
         let path = format!("silences/{}", escaped(silence.id.as_str()));
         let may_change = request.user.may_change(silence).is_ok();
-        let button =
-            |act: &str, applies: bool| (may_change && applies).then(|| request.to(&format!("{path}{act}")).build());
+        let url = |act: &str, applies: bool| (may_change && applies).then(|| request.to(&format!("{path}{act}")));
+        let link = |act, applies| url(act, applies).map(UrlBuilder::build);
+        let button = |act, applies| url(act, applies).map(|to| to.with("was", &former::times(silence)).build());
 
         let is_over = state == State::Expired;
         // The editor cannot show several matcher sets.
@@ -126,12 +127,12 @@ impl SilenceView {
             made: html!("{}{}", last_change(silence), request.time.short(silence.updated_at)),
             time: timing(&request.time, silence, state),
             left: (state == State::Active && !is_acknowledged).then(|| left(&request.time, silence)),
-            edit: button("/edit", editable && !is_over),
+            edit: link("/edit", editable && !is_over),
             extend: button("/extend", editable && state == State::Active && !is_acknowledged),
             hand_back: button("/expire", is_acknowledged),
             skip: button("/skip", editable && schedule.is_some()),
-            expire: button("/expire", !is_over),
-            recreate: button("/edit", editable && is_over),
+            expire: link("/expire", !is_over),
+            recreate: link("/edit", editable && is_over),
             is_alone: false,
         }
     }

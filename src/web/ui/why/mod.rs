@@ -39,6 +39,7 @@ use super::{
     shared::{
         acknowledgements::is_taken,
         annotation_text::{annotations, split_annotations, summary},
+        former,
         naming::main_labels,
         search::{gaps, name_missing_nodes},
     },
@@ -448,15 +449,17 @@ impl Explanation<'_> {
                 actions.push(editor);
             }
             (Some(silence), _) => {
-                let expire = format!("silences/expire?rows={}", self.fingerprint);
+                let expire =
+                    format!("silences/expire?rows={}&was={}", self.fingerprint, escaped(&former::times(silence)));
                 actions.extend([post("Hand back", &expire, "id", silence.id.as_str()), editor]);
             }
             (None, Some(silence)) => {
                 let id = silence.id.as_str();
-                let extend = format!("silences/{}/extend", escaped(id));
+                let was = escaped(&former::times(silence));
+                let extend = format!("silences/{}/extend?was={was}", escaped(id));
                 // If other alerts would become active too, the confirmation page says so first.
                 let end = match self.cx.snapshot.silenced_counts.get(&silence.id) {
-                    Some(1) => post("End silence", "silences/expire", "id", id),
+                    Some(1) => post("End silence", &format!("silences/expire?was={was}"), "id", id),
                     n => link(
                         &format!("End silence ({})", count(n.copied().unwrap_or_default(), "alert", "alerts")),
                         &format!("silences/{}/expire", escaped(id)),

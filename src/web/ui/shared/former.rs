@@ -1,6 +1,7 @@
-//! The times that silences had before a change, which Undo needs.
+//! The times that silences had before a change, as `was=ID.START.END` in seconds since 1970.
 //!
-//! The URL of the confirmation carries them as `was=ID.START.END`, in seconds since 1970.
+//! The URL of the confirmation carries them for Undo. The buttons Extend, Skip and End carry them too, so that a second
+//! click is recognized, and gets the answer to the first.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use chrono::Datelike as _;
 
 use crate::{
     base::clock::Time,
-    state::silence::{Silence, Silences, State, Window},
+    state::silence::{Silence, SilenceId, Silences, State, Window},
     web::ui::request::PageRequest,
 };
 
@@ -17,7 +18,21 @@ pub const SILENCES_MAX: usize = 50;
 
 /// Formats the id and times of the silence `old` as a value of the parameter `was`.
 pub fn times(old: &Silence) -> String {
-    format!("{}.{}.{}", old.id, old.starts_at.timestamp(), old.ends_at.timestamp())
+    format(&old.id, window(old))
+}
+
+pub fn format(id: &SilenceId, times: Window) -> String {
+    format!("{id}.{}.{}", times.starts_at.timestamp(), times.ends_at.timestamp())
+}
+
+pub fn window(silence: &Silence) -> Window {
+    Window { starts_at: silence.starts_at, ends_at: silence.ends_at }
+}
+
+/// Returns the times that the silence `id` had when the clicked button was rendered.
+pub fn shown(request: &PageRequest, id: &str) -> Option<Window> {
+    let texts = request.form.all("was").chain(request.query.all("was"));
+    texts.filter_map(parse).find(|(other, _)| *other == id).map(|(_, times)| times)
 }
 
 /// Returns the silence ids in the request's `was` parameters.
