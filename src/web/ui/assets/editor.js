@@ -75,10 +75,90 @@ function keepPreviewCurrent(form) {
     }
     clearTimeout(slow);
   }
-  form.addEventListener('input', () => {
+  function schedule() {
+    // A response that is on its way describes the form before this input.
+    latest++;
     clearTimeout(timer);
     timer = setTimeout(update, 100);
+  }
+  form.addEventListener('input', schedule);
+  addEventListener('pageshow', ({ persisted }) => { if (persisted) schedule(); });
+}
+
+const lineFields = line => ['n', 'o', 'v'].map(name => $(`[name=${name}]`, line));
+
+function showLine(line) {
+  const [name, operator, value] = lineFields(line).map(field => field.value);
+  $('.lb .l', line).textContent = name + operator + (value === value.trim() ? value : `"${value}"`);
+}
+
+// Keeps the input in the tab's history, for Back, a reload and a restored tab. The browser's own memory would lose added
+// lines, and would change the fields behind the preview's back.
+function keepDraft(form) {
+  let timer;
+  const save = () => history.replaceState({ draft: String(new URLSearchParams(new FormData(form))) }, '', url());
+  // Back requests the URL of a posted form with GET, which then has to name the selected alerts.
+  function url() {
+    const url = new URL(location.href);
+    if (!$('#errors')) return url;
+    url.searchParams.delete('each');
+    for (const { value } of $$('[name=each]', form)) url.searchParams.append('each', value);
+    return url;
+  }
+  form.autocomplete = 'off';
+  if ($('#errors')) save();
+  form.addEventListener('input', () => {
+    clearTimeout(timer);
+    timer = setTimeout(save, 150);
   });
+  for (const type of ['change', 'submit']) form.addEventListener(type, save);
+}
+
+function restoreLines(form, draft) {
+  const columns = ['n', 'o', 'v'].map(name => draft.getAll(name)), count = columns[0].length;
+  if (!count || !$('#rows')) return;
+  while ($$('#rows .mrow').length < count) addMatcherLine();
+  $$('#rows .mrow').forEach((line, index) => {
+    if (index >= count) return line.remove();
+    $('[name=on]', line).checked = draft.getAll('on').includes(String(index));
+    const fields = lineFields(line);
+    if (fields.every((field, column) => field.value === columns[column][index])) return;
+    fields.forEach((field, column) => { field.value = columns[column][index]; });
+    $('details', line).open = true;
+    showLine(line);
+  });
+  for (const mark of $$('[name=e]', form)) mark.remove();
+  for (const value of draft.getAll('e')) form.append(make('input', { type: 'hidden', name: 'e', value }));
+  if ($('#more [name=on]:checked')) $('#more').open = true;
+}
+
+function restoreAnnotations(form, draft) {
+  const rows = () => $$('.row2:has([name=an])', form), values = draft.getAll('av');
+  while (rows().length < values.length) {
+    const last = rows().pop(), row = last.cloneNode(true), suffix = `-${rows().length}`;
+    for (const field of $$('input', row)) field.previousElementSibling.htmlFor = field.id += suffix;
+    last.before(row);
+  }
+  rows().forEach((row, index) => {
+    $('[name=an]', row).value = draft.getAll('an')[index] ?? '';
+    $('[name=av]', row).value = values[index] ?? '';
+  });
+  if (values.some(Boolean)) rows()[0].closest('details').open = true;
+}
+
+// Puts back what `keepDraft` has kept, and returns whether there was anything. With the old `version`, the server notices
+// if the silence has changed since.
+function restoreDraft(form) {
+  if (!history.state?.draft || $('#errors')) return false;
+  const draft = new URLSearchParams(history.state.draft);
+  restoreLines(form, draft);
+  restoreAnnotations(form, draft);
+  for (const box of $$('[name=d], [name=repeat], [name=sure]', form)) box.checked = draft.get(box.name) === box.value;
+  const names = ['back', 'version', 'comment', 'author', 'for', 'sa', ...draft.get('d') === 'x' ? ['ea'] : []];
+  for (const field of names.map(name => form.elements[name])) {
+    if (field && draft.has(field.name)) field.value = draft.get(field.name);
+  }
+  return true;
 }
 
 // Editing a matcher line ticks it, and editing the end selects the duration "exact".
@@ -86,7 +166,7 @@ function selectEditedField({ target }) {
   if (target.matches('#ea')) $('[name=d][value=x]').checked = true;
   if (!target.matches('[name=n], [name=o], [name=v]')) return;
   const line = target.closest('.mrow');
-  $('.lb .l', line).textContent = ['n', 'o', 'v'].map(name => $(`[name=${name}]`, line).value).join('');
+  showLine(line);
   $('[name=on]', line).checked = true;
   target.removeAttribute('aria-invalid');
 }
@@ -157,7 +237,12 @@ function keepEndCurrent(form) {
   // Only the server parses a typed duration. `before` keeps the earlier end, to restore it when the field is emptied.
   let before = null;
   form.addEventListener('previewed', ({ detail }) => {
-    if (!$('#for').value.trim() || !detail.endField) return;
+    if (!detail.endField) return;
+    if (!$('#for').value.trim()) {
+      // The server also finds the first 08:00 after the start.
+      if (end.value === computed && $('[name=d]:checked')?.dataset.ends) end.value = computed = detail.endField;
+      return;
+    }
     before ??= { value: end.value, computed, length };
     end.value = computed = detail.endField;
     length = {};
@@ -225,11 +310,12 @@ function addMatcherLine() {
   $('[name=o]', line).value = '=';
   $('details', line).open = true;
   $('#rows').append(line);
-  $('[name=n]', line).focus();
+  return line;
 }
 
 function setUpEditor(form) {
-  reopenInOwnZone(form);
+  const isRestored = restoreDraft(form);
+  if (!isRestored) reopenInOwnZone(form);
   if ('new' in form.dataset) offerLastValues(form);
   form.addEventListener('input', selectEditedField);
   widenWithName(form);
@@ -241,11 +327,28 @@ function setUpEditor(form) {
   suggestLabels(form);
   for (const button of $$('[data-addrow]')) {
     button.hidden = false;
-    button.addEventListener('click', addMatcherLine);
+    button.addEventListener('click', () => $('[name=n]', addMatcherLine()).focus());
   }
+  keepDraft(form);
+  if (isRestored) form.dispatchEvent(new Event('input'));
+}
+
+// Ignores further clicks on a button while its first is unanswered. The server recognizes a repeated form too, but not
+// after a live update has renewed the button, nor a test that another node is sending.
+function ignoreRepeatedClicks(form) {
+  const WAIT_MS = 30000, clickedAt = new Map();
+  form.addEventListener('submit', event => {
+    const { formAction, value } = event.submitter, url = new URL(formAction);
+    url.searchParams.delete('was');
+    const button = url + value;
+    if (event.timeStamp - clickedAt.get(button) < WAIT_MS) event.preventDefault();
+    else clickedAt.set(button, event.timeStamp);
+  });
+  addEventListener('pageshow', () => clickedAt.clear());
 }
 
 if ($('#ed')) setUpEditor($('#ed'));
+if ($('#act')) ignoreRepeatedClicks($('#act'));
 // When a chip is edited, its term arrives in the filter's field, which then gets the focus.
 if (q?.defaultValue) {
   dropFromAddress('edit');
