@@ -5,7 +5,9 @@
 //! cookie. It is masked differently on each page, so that compression does not leak it. The server keeps no state, so
 //! every node accepts the forms of every other.
 
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::{HeaderMap, header};
+use sha2::Sha256;
 
 use super::cookies::cookie;
 use crate::base::random::Random;
@@ -41,6 +43,13 @@ impl Secret {
     pub fn token(&self, random: &Random) -> String {
         let pad = u128_of(random);
         hex::encode(pad) + &hex::encode(xor(pad, self.0))
+    }
+
+    /// Returns a signature of `text`, by which any node can tell that `text` was given to this browser.
+    #[must_use]
+    pub fn sign(&self, text: &str) -> String {
+        let mac = Hmac::<Sha256>::new_from_slice(&self.0);
+        mac.map(|mac| hex::encode(mac.chain_update(text).finalize().into_bytes())).unwrap_or_default()
     }
 
     #[must_use]

@@ -74,7 +74,7 @@ use self::{
     response::{SCRIPT, STYLE, asset, not_allowed, see_other},
     silences::{acknowledge, expire},
     snapshot::SnapshotCache,
-    status::send_test,
+    status::send_test::{self, RecentTests},
     times::LocalTime,
     why::why_search,
 };
@@ -114,6 +114,7 @@ pub struct Ui {
     cache: SnapshotCache,
     listeners: Listeners,
     forms: FormReader,
+    recent_tests: RecentTests,
     flags: Vec<ShownFlag>,
 }
 
@@ -133,6 +134,7 @@ impl Ui {
             cache,
             listeners,
             forms: FormReader::default(),
+            recent_tests: RecentTests::default(),
             flags: parts.flags,
         })
     }
@@ -187,6 +189,7 @@ impl Ui {
             author: cookie_text(&parts.headers, AUTHOR_COOKIE),
             root: if endpoint == Endpoint::Preview { root_of_editor(&parts) } else { root },
             token: secret.token(&self.random),
+            secret,
             hosts: request_hosts(&parts.headers)
                 .chain(self.origin.strip_prefix("http://"))
                 .collect::<Vec<_>>()
@@ -274,7 +277,8 @@ impl Ui {
             (Endpoint::Acknowledge, Some(true)) => acknowledge::submit(cx, silences).await,
             (Endpoint::ExtendSilence(id), Some(true)) => reschedule::extend(cx, silences, &decoded(id)).await,
             (Endpoint::SkipSilence(id), Some(true)) => reschedule::skip(cx, silences, &decoded(id)).await,
-            (Endpoint::SendTest, Some(true)) => send_test::submit(cx, tester).await,
+            (Endpoint::SendTest, None) => send_test::page(cx, tester.is_some()),
+            (Endpoint::SendTest, Some(true)) => send_test::submit(cx, &self.recent_tests, tester).await,
             (Endpoint::Why, None) => why_search::page(cx, alerts).await,
             (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
             (Endpoint::Report, None) => report::page(cx, silences).await,

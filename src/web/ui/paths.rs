@@ -28,7 +28,7 @@ pub enum Endpoint<'p> {
     Cluster,
     Routes,
     Status,
-    /// Sends a test notification.
+    /// Sends a test notification, or shows its result.
     SendTest,
     Help,
     /// `/ui/`, where Alertmanager has its second web interface. Redirects to the start page.
@@ -163,10 +163,9 @@ impl<'p> Endpoint<'p> {
             | Endpoint::EditSilence(_)
             | Endpoint::ExpireSilence(_)
             | Endpoint::ExpireSilences
-            | Endpoint::Acknowledge => &[Method::GET, Method::HEAD, Method::POST],
-            Endpoint::RestoreSilences | Endpoint::ExtendSilence(_) | Endpoint::SkipSilence(_) | Endpoint::SendTest => {
-                &[Method::POST]
-            }
+            | Endpoint::Acknowledge
+            | Endpoint::SendTest => &[Method::GET, Method::HEAD, Method::POST],
+            Endpoint::RestoreSilences | Endpoint::ExtendSilence(_) | Endpoint::SkipSilence(_) => &[Method::POST],
             _ => &[Method::GET, Method::HEAD],
         }
     }

@@ -5,6 +5,7 @@ use sha2::{Digest as _, Sha256};
 use super::{
     address::{Pairs, UrlBuilder},
     back::Back,
+    csrf::Secret,
     times::LocalTime,
 };
 use crate::state::silence::User;
@@ -27,6 +28,7 @@ pub struct PageRequest {
     pub root: &'static str,
     /// The CSRF token for the page's forms.
     pub token: String,
+    pub secret: Secret,
     /// The host names, separated by spaces, that count as this server's own in the CSRF check of a form posted over
     /// plain HTTP.
     pub hosts: String,

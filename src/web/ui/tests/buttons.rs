@@ -112,10 +112,11 @@ async fn buttons_need_the_token_and_tests_need_a_login_or_the_flag() {
 
         assert_eq!(
             press(&browser, "/status/test", &[("receiver", "default")]).await.status,
-            if open { 200 } else { 403 }
+            if open { 303 } else { 403 }
         );
         assert_eq!(browser.post("/silences/acknowledge", &[]).await.status, 403);
-        for path in ["/status/test", "/silences/x/extend", "/silences/x/skip"] {
+        assert_eq!(browser.post("/status/test", &[]).await.status, 403);
+        for path in ["/silences/x/extend", "/silences/x/skip"] {
             assert_eq!((browser.post(path, &[]).await.status, browser.get(path).await.status), (403, 405), "{path}");
         }
     }

@@ -430,7 +430,7 @@ impl Explanation<'_> {
             let receiver = &*group.info.receiver.name;
             actions.push(link("Show the receiver", &format!("status?at={0}#r-{0}", escaped(receiver))));
             if may_test {
-                actions.push(post("Send a test", "status/test", "receiver", receiver));
+                actions.push(link("Send a test", &format!("status/test?receiver={}", escaped(receiver))));
             }
         }
 
