@@ -319,6 +319,10 @@ impl Window<'_> {
         self.call("POST", "/back", &json!({}));
     }
 
+    pub fn reload(&self) {
+        self.call("POST", "/refresh", &json!({}));
+    }
+
     pub fn url(&self) -> String {
         self.call("GET", "/url", &Value::Null).as_str().unwrap().to_owned()
     }

@@ -8,6 +8,7 @@ mod changing;
 mod clicks;
 mod cross_origin;
 mod driver;
+mod forms;
 mod history;
 mod layouts;
 mod list;

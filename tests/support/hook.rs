@@ -85,6 +85,8 @@ fn serve(stream: &TcpStream, record: &Mutex<Vec<Notification>>, status: &AtomicU
     loop {
         let (path, body) = read_request(&mut reader).ok()??;
         let status = status.load(Ordering::SeqCst);
+        // Slack's webhooks confirm a message in the body.
+        let reply = if path == "/slack" { "ok" } else { "" };
         if status == 200 {
             // Recorded before responding, so that everything the sender counts as delivered is visible to the test.
             let json = serde_json::from_slice(&body).unwrap_or(Value::Null);
@@ -92,7 +94,8 @@ fn serve(stream: &TcpStream, record: &Mutex<Vec<Notification>>, status: &AtomicU
         }
         let mut writer = stream;
         // One write, because the kernel would delay a second one by 40 ms.
-        writer.write_all(format!("HTTP/1.1 {status} X\r\nContent-Length: 0\r\n\r\n").as_bytes()).ok()?;
+        let response = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n{reply}", reply.len());
+        writer.write_all(response.as_bytes()).ok()?;
     }
 }
 

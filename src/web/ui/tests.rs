@@ -3,6 +3,7 @@
 mod buttons;
 mod choices;
 mod filters;
+mod forms;
 mod glance;
 mod habits;
 mod list;

@@ -1,0 +1,394 @@
+//! Tests of forms that arrive twice or late, and of the times that are typed into the editor.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
+
+use chrono::TimeDelta;
+
+use super::{buttons::press, *};
+use crate::{
+    base::clock::Time,
+    state::silence::{Query, Silence, Silences},
+    web::{
+        api::{ReceiverTests, TestAttempt, TestOutcome, TestReceiver, TestReport},
+        ui::testing::Reply,
+    },
+};
+
+const NEW: &str = "/silences/new?filter=alertname%3DA&comment=patching";
+
+/// The path and the fields of a form, ready to be sent.
+struct Filled(String, Vec<(String, String)>);
+
+impl Filled {
+    fn with(mut self, changes: &[(&str, &str)]) -> Self {
+        for (name, value) in changes {
+            set(&mut self.1, name, value);
+        }
+        self
+    }
+
+    async fn send(&self, browser: &Browser) -> Reply {
+        browser.post(&self.0, &self.1).await
+    }
+
+    /// Sends the form twice, and returns the page that both answers lead to.
+    async fn send_twice(&self, browser: &Browser) -> String {
+        let first = self.send(browser).await;
+        let second = self.send(browser).await;
+        assert_eq!((second.status, &second.location), (303, &first.location), "{}", second.text);
+        browser.page(&resolved(&self.0, &second.location.unwrap())).await
+    }
+}
+
+fn form_of(page: &str, mark: &str) -> Filled {
+    let (action, fields) = fields(page, mark);
+    Filled(resolved("/", &action), fields)
+}
+
+async fn editor(browser: &Browser, path: &str) -> Filled {
+    form_of(&browser.page(path).await, "id=\"ed\"").with(&[("author", "mira")])
+}
+
+async fn editor_of(browser: &Browser, silence: &Silence) -> Filled {
+    editor(browser, &format!("/silences/{}/edit", silence.id)).await
+}
+
+/// Returns what the first button with `text` on the page at `path` sends.
+async fn button(browser: &Browser, path: &str, text: &str) -> Filled {
+    let page = browser.page(path).await;
+    let tag = page.split_once(&format!(">{text}</button>")).unwrap().0.rsplit('<').next().unwrap();
+    let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
+
+    let own = attribute(tag, "name").zip(attribute(tag, "value"));
+    let fields = [("token".to_owned(), token)].into_iter().chain(own).collect();
+    Filled(resolved(path, &attribute(tag, "formaction").unwrap()), fields)
+}
+
+fn undo(page: &str) -> Filled {
+    form_of(page, "method=\"post\" action")
+}
+
+fn unexpired(browser: &Browser) -> Vec<Arc<Silence>> {
+    let all = browser.api.silences.query(&Query { expired: false, ..Query::default() });
+    all.into_iter().map(|(silence, _)| silence).collect()
+}
+
+#[track_caller]
+fn only(browser: &Browser) -> Arc<Silence> {
+    let [silence] = <[_; 1]>::try_from(unexpired(browser)).unwrap();
+    silence
+}
+
+async fn create(browser: &Browser, changes: &[(&str, &str)]) {
+    let reply = editor(browser, NEW).await.with(changes).send(browser).await;
+    assert_eq!(reply.status, 303, "{}", reply.text);
+}
+
+fn field(at: Time) -> String {
+    at.format("%Y-%m-%dT%H:%M").to_string()
+}
+
+/// Returns 22:00 UTC of the day that is `days` after today.
+fn evening(browser: &Browser, days: i64) -> Time {
+    (browser.api.clock.now() + TimeDelta::days(days)).date_naive().and_hms_opt(22, 0, 0).unwrap().and_utc()
+}
+
+/// Returns another node, at which the cookies of `browser` are valid.
+fn other_node(browser: &Browser) -> Browser {
+    Browser { cookies: browser.cookies.clone(), ..Browser::new() }
+}
+
+fn replicate(from: &Browser, to: &Browser) {
+    for silence in from.api.silences.all() {
+        to.api.silences.merge(&Silences::encode(&silence)).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn create_extend_end_and_each_undo_act_once_and_answer_the_same_twice() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A")]]).await;
+    let created = editor(&browser, NEW).await.send_twice(&browser).await;
+    let end = || only(&browser).ends_at.timestamp();
+    let planned = end();
+
+    let why = format!("/why/{}", browser.api.alerts.snapshot()[0].fingerprint());
+    for path in ["/silences", "/alerts?state=silenced", &why] {
+        let extended = button(&browser, path, "Extend 2 h").await.send_twice(&browser).await;
+        assert_eq!(end(), planned + 7_200, "{path}");
+        undo(&extended).send_twice(&browser).await;
+        assert_eq!(end(), planned, "{path}");
+    }
+
+    let mut ended = undo(&created).send_twice(&browser).await;
+    for path in ["/alerts?state=silenced", &why] {
+        assert!(unexpired(&browser).is_empty());
+        undo(&ended).send_twice(&browser).await;
+        assert_eq!(end(), planned);
+        ended = button(&browser, path, "End silence").await.send_twice(&browser).await;
+    }
+}
+
+#[tokio::test]
+async fn an_edit_that_arrives_twice_is_no_conflict_with_itself() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+
+    for change in [("comment", "other"), ("for", "5h"), ("v", "B")] {
+        editor_of(&browser, &only(&browser)).await.with(&[change]).send_twice(&browser).await;
+    }
+    assert_eq!(browser.silences(State::Active), ["alertname=\"B\""]);
+}
+
+#[tokio::test]
+async fn a_form_is_the_same_if_only_the_end_that_follows_from_its_duration_differs() {
+    for (length, silences) in [("8h", 1), ("x", 2)] {
+        let browser = Browser::new();
+        let form = editor(&browser, NEW).await.with(&[("d", length), ("ea", "2096-01-01T00:00")]);
+        form.send(&browser).await;
+        form.with(&[("ea", "2096-01-02T00:00")]).send(&browser).await;
+        assert_eq!(unexpired(&browser).len(), silences, "{length}");
+    }
+}
+
+#[tokio::test]
+async fn a_form_that_two_nodes_get_before_they_hear_of_each_other_acts_once() {
+    let one = Browser::new();
+    let form = editor(&one, NEW).await;
+    let two = other_node(&one);
+    let on_both = async |form: &Filled| {
+        let reply = form.send(&one).await;
+        assert_eq!((reply.status, form.send(&two).await.location), (303, reply.location));
+        replicate(&one, &two);
+        replicate(&two, &one);
+    };
+
+    on_both(&form).await;
+    let planned = only(&two).ends_at.timestamp();
+    on_both(&button(&one, "/silences", "Extend 2 h").await).await;
+    assert_eq!(only(&two).ends_at.timestamp(), planned + 7_200);
+}
+
+#[tokio::test]
+async fn a_form_creates_a_new_silence_once_its_first_has_ended() {
+    let browser = Browser::new();
+    let form = editor(&browser, NEW).await;
+    undo(&form.send_twice(&browser).await).send(&browser).await;
+
+    form.send_twice(&browser).await;
+    assert_eq!([State::Active, State::Expired].map(|state| browser.silences(state).len()), [1, 1]);
+}
+
+#[tokio::test]
+async fn an_old_button_does_not_take_back_a_later_change() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let extend = button(&browser, "/silences", "Extend 2 h").await;
+    editor_of(&browser, &only(&browser)).await.with(&[("for", "3d")]).send(&browser).await;
+
+    let before = only(&browser);
+    assert_eq!((extend.send(&browser).await.status, only(&browser)), (409, before));
+}
+
+#[tokio::test]
+async fn an_open_editor_keeps_both_the_input_and_a_change_made_meanwhile() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("comment", "mine")]);
+    let theirs = [("for", "3d"), ("an", "ticket"), ("av", "T-1")];
+    editor_of(&browser, &only(&browser)).await.with(&theirs).send(&browser).await;
+    let extended = only(&browser);
+
+    let refused = open.send(&browser).await;
+    assert!(refused.status == 409 && refused.text.contains("has changed meanwhile"), "{}", refused.text);
+    assert_eq!(only(&browser), extended);
+
+    assert_eq!(form_of(&refused.text, "id=\"ed\"").send(&browser).await.status, 303);
+    let saved = only(&browser);
+    assert_eq!((&*saved.comment, saved.ends_at, &saved.annotations), ("mine", extended.ends_at, &extended.annotations));
+}
+
+#[tokio::test]
+async fn an_open_editor_does_not_bring_back_a_silence_that_was_ended() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("comment", "mine")]);
+    browser.api.silences.expire(only(&browser).id.as_str(), &Default::default()).await.unwrap();
+
+    let refused = open.send(&browser).await;
+    assert!(refused.status == 409 && refused.text.contains("has ended") && unexpired(&browser).is_empty());
+
+    form_of(&refused.text, "id=\"ed\"").send(&browser).await;
+    assert_eq!(&*only(&browser).comment, "mine");
+}
+
+#[tokio::test]
+async fn a_series_keeps_the_typed_weekday_and_time() {
+    for (repeat, typed, first) in [("weekly", -2, 5), ("weekly", 20, 20), ("daily", 3, 3)] {
+        let browser = Browser::new();
+        create(&browser, &[("repeat", repeat), ("sa", &field(evening(&browser, typed))), ("d", "1h")]).await;
+
+        let start = evening(&browser, first);
+        assert_eq!((only(&browser).starts_at, only(&browser).ends_at), (start, start + TimeDelta::hours(1)));
+        assert!(only(&browser).comment.contains(" 22:00-23:00 UTC"));
+    }
+}
+
+#[tokio::test]
+async fn a_time_that_cannot_be_used_is_refused() {
+    let browser = Browser::new();
+    for (changes, complaint) in [
+        (&[("sa", "2020-01-01T22:00")][..], "The start has passed"),
+        (&[("sa", "2020-01-01T22:00"), ("comment", "EVERY! day 01:00-02:00 UTC")], "The start has passed"),
+        (&[("tz", "Europe/Berlin"), ("sa", "2036-03-30T02:30")], "There is no 2036-03-30 02:30"),
+    ] {
+        let refused = editor(&browser, NEW).await.with(changes).send(&browser).await;
+        assert!(refused.status == 422 && refused.text.contains(complaint), "{}", refused.text);
+    }
+}
+
+#[tokio::test]
+async fn the_morning_follows_the_start_and_an_end_typed_without_the_script_counts() {
+    // The start is on a Tuesday.
+    for (changes, end) in [
+        (&[("d", "morning")][..], "2096-01-04T08:00"),
+        (&[("d", "monday")], "2096-01-09T08:00"),
+        (&[("shown_end", "2030-01-01T00:00"), ("ea", "2096-02-01T00:00")], "2096-02-01T00:00"),
+    ] {
+        let browser = Browser::new();
+        create(&browser, &[&[("sa", "2096-01-03T22:00")], changes].concat()).await;
+        assert_eq!(field(only(&browser).ends_at), end);
+    }
+}
+
+#[tokio::test]
+async fn a_skipped_window_stays_skipped_through_end_and_undo() {
+    let browser = Browser::new();
+    create(&browser, &[("repeat", "daily"), ("sa", &field(evening(&browser, 1)))]).await;
+    button(&browser, "/silences", "Skip next").await.send_twice(&browser).await;
+
+    let end = browser.page(&format!("/silences/{}/expire", only(&browser).id)).await;
+    let ended = form_of(&end, "method=\"post\"").send_twice(&browser).await;
+    undo(&ended).send_twice(&browser).await;
+    assert_eq!(only(&browser).starts_at, evening(&browser, 2));
+}
+
+#[tokio::test]
+async fn the_running_window_of_a_series_is_edited_alone() {
+    let browser = Browser::new();
+    let start = field(browser.api.clock.now() - TimeDelta::hours(1));
+    create(&browser, &[("repeat", "weekly"), ("sa", &start), ("d", "8h")]).await;
+    let [running, next] = <[_; 2]>::try_from(unexpired(&browser)).unwrap();
+    assert_eq!(field(next.starts_at - TimeDelta::days(7)), start);
+
+    let page = browser.page(&format!("/silences/{}/edit", running.id)).await;
+    assert!(page.contains(">patching</textarea>") && page.contains(&format!("{}/edit", next.id)), "{page}");
+    assert!(!page.contains("name=\"repeat\""));
+
+    let daily = editor_of(&browser, &running).await.with(&[("repeat", "daily")]);
+    assert_eq!(daily.send(&browser).await.status, 422);
+    editor_of(&browser, &running).await.with(&[("comment", "late")]).send(&browser).await;
+    assert_eq!(&*unexpired(&browser)[0].comment, running.comment.replace("patching", "late"));
+    assert_eq!(unexpired(&browser)[1..], [next]);
+}
+
+#[tokio::test]
+async fn undoing_the_return_of_a_running_window_spares_its_series() {
+    let browser = Browser::new();
+    let start = field(browser.api.clock.now() - TimeDelta::hours(1));
+    create(&browser, &[("repeat", "weekly"), ("sa", &start), ("d", "8h")]).await;
+    let [running, next] = <[_; 2]>::try_from(unexpired(&browser)).unwrap();
+
+    let end = browser.page(&format!("/silences/{}/expire", running.id)).await;
+    let ended = form_of(&end, "method=\"post\"").send_twice(&browser).await;
+    let restored = undo(&ended).send_twice(&browser).await;
+    undo(&restored).send_twice(&browser).await;
+    assert_eq!(only(&browser), next);
+}
+
+#[tokio::test]
+async fn the_copy_of_a_silence_that_was_ended_early_lasts_two_hours() {
+    for start in ["", "2096-01-03T22:00"] {
+        let browser = Browser::new();
+        create(&browser, &[("sa", start), ("d", "8h")]).await;
+        let old = only(&browser);
+        browser.api.silences.expire(old.id.as_str(), &Default::default()).await.unwrap();
+
+        editor_of(&browser, &old).await.send(&browser).await;
+        let copy = only(&browser);
+        assert_eq!(((copy.ends_at - copy.starts_at).num_seconds() + 30) / 60, 120);
+    }
+}
+
+#[tokio::test]
+async fn without_the_script_lines_that_match_other_alerts_are_previewed_before_they_are_saved() {
+    let browser = Browser::new();
+    let alert = |name, host| [("alertname", name), ("host", host)];
+    browser.post_labels(&[&alert("A", "1"), &alert("A", "2"), &alert("B", "1")]).await;
+    let without_script = |page: &str| {
+        let previewed = attribute(page.split("name=\"previewed\"").nth(1).unwrap(), "value").unwrap();
+        form_of(page, "id=\"ed\"").with(&[("author", "mira"), ("previewed", &previewed), ("on", "0")])
+    };
+
+    let shown = without_script(&browser.page(&format!("{NEW}&filter=host%3D1")).await).send(&browser).await;
+    assert!(shown.text.contains("Silences 2 alerts now") && unexpired(&browser).is_empty());
+    assert_eq!(without_script(&shown.text).send(&browser).await.status, 303);
+}
+
+#[tokio::test]
+async fn the_preview_shows_an_outer_blank_and_does_not_call_a_negation_everything() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A"), ("host", "a")], &[("alertname", "B"), ("host", "b")]]).await;
+
+    let blank = browser.page("/silences/new?on=0&n=host&o=%3D&v=a+").await;
+    assert!(blank.contains("&quot;a &quot;") && blank.contains("ends with a blank. Did you mean"), "{blank}");
+
+    let negation = [("n", "host"), ("o", "!="), ("v", "a")];
+    let refused = editor(&browser, NEW).await.with(&negation).send(&browser).await.text;
+    assert!(refused.contains("very wide") && !refused.contains("every alert") && !refused.contains("everything"));
+}
+
+#[tokio::test]
+async fn a_search_reads_annotations_and_links_to_expired_silences() {
+    let browser = Browser::new();
+    create(&browser, &[("an", "ticket"), ("av", "OPS-17")]).await;
+    assert!(browser.page("/silences?filter=ops-17").await.contains("1 of 1 active silence"));
+
+    browser.api.silences.expire(only(&browser).id.as_str(), &Default::default()).await.unwrap();
+    let page = browser.page("/silences?filter=mira").await;
+    assert!(page.contains("filter=mira\">Show 1 expired silence</a>"), "{page}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_tap_on_a_hanging_test_sends_nothing_and_any_node_shows_the_result() {
+    let browser = Browser::new();
+    let sent = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&sent);
+    let run: TestReceiver = Arc::new(move |receiver, _| {
+        counter.fetch_add(1, Ordering::SeqCst);
+        Box::pin(async move {
+            tokio::time::sleep(std::time::Duration::from_secs(10)).await;
+            let message = "no answer in time".to_owned();
+            let outcome = TestOutcome::Failed;
+            let attempt = TestAttempt { integration: "webhook", index: 0, attempt: 1, outcome, message, seconds: 10.0 };
+            Ok(TestReport { receiver, attempts: vec![attempt] })
+        })
+    });
+    browser.api.enable_receiver_tests(ReceiverTests { open: true, run });
+
+    let tap = button(&browser, "/status/test?receiver=default", "Send a test").await;
+    assert!(tokio::time::timeout(std::time::Duration::from_secs(3), tap.send(&browser)).await.is_err());
+    let result = resolved(&tap.0, &tap.send(&browser).await.location.unwrap());
+    assert!(browser.page(&result).await.contains("Resolve the test"));
+    assert!(other_node(&browser).page(&result).await.contains("no answer in time"));
+    assert_eq!(sent.load(Ordering::SeqCst), 1);
+
+    let forged = result.replace("receiver=default", "receiver=team-web");
+    assert!(!browser.page(&forged).await.contains("no answer in time"));
+
+    press(&browser, "/status/test", &[("receiver", "default")]).await;
+    assert_eq!(sent.load(Ordering::SeqCst), 2, "a new page sends a new test");
+}
