@@ -2,12 +2,13 @@
 
 use std::{net::IpAddr, time::Duration};
 
+use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header::AUTHORIZATION};
 
 use super::credentials::{Credentials, Provider, unavailable};
 use crate::{
     integrations::NotifyError,
-    net::http_client::{DoublingTimeout, Request, read_text_file},
+    net::http_client::{DoublingTimeout, Request, Response, read_text_file},
 };
 
 /// The initial timeout of a metadata request. It is short, because a metadata service responds at once if it exists.
@@ -60,14 +61,10 @@ impl Provider<'_> {
         }
 
         let base = self.environment.get("AWS_EC2_METADATA_SERVICE_ENDPOINT").unwrap_or(INSTANCE).trim_end_matches('/');
-        let lifetime = HeaderMap::from_iter([(TOKEN_LIFETIME, HeaderValue::from_static("21600"))]);
-        let request =
-            Request { method: Method::PUT, headers: lifetime, ..Request::get(format!("{base}/latest/api/token")) };
-        let token = self.ask("EC2 metadata token", request).await?;
-        let token = HeaderValue::from_bytes(token.trim_ascii()).map_err(|_| unavailable("no EC2 metadata token"))?;
+        let headers = self.session_headers(base).await?;
 
         let get = |path: &str| Request {
-            headers: HeaderMap::from_iter([(TOKEN, token.clone())]),
+            headers: headers.clone(),
             ..Request::get(format!("{base}/latest/meta-data/iam/security-credentials/{path}"))
         };
         let roles = self.ask("EC2 role", get("")).await?;
@@ -79,7 +76,29 @@ impl Provider<'_> {
         Credentials::read(&body).ok_or_else(|| unavailable("the EC2 metadata hold no credentials"))
     }
 
-    async fn ask(&self, what: &str, request: Request) -> Result<bytes::Bytes, NotifyError> {
+    /// Returns the headers for requests to the instance's metadata service at `base`: a session token (`IMDSv2`), or
+    /// none if the service issues no tokens, as some metadata proxies do.
+    async fn session_headers(&self, base: &str) -> Result<HeaderMap, NotifyError> {
+        const WHAT: &str = "EC2 metadata token";
+
+        let lifetime = HeaderMap::from_iter([(TOKEN_LIFETIME, HeaderValue::from_static("21600"))]);
+        let request =
+            Request { method: Method::PUT, headers: lifetime, ..Request::get(format!("{base}/latest/api/token")) };
+        let response = self.exchange(WHAT, request).await?;
+        if matches!(response.status, 403..=405) && !self.environment.is_true("AWS_EC2_METADATA_V1_DISABLED") {
+            return Ok(HeaderMap::new());
+        }
+
+        let token = body_of(WHAT, response)?;
+        let token = HeaderValue::from_bytes(token.trim_ascii()).map_err(|_| unavailable("no EC2 metadata token"))?;
+        Ok(HeaderMap::from_iter([(TOKEN, token)]))
+    }
+
+    async fn ask(&self, what: &str, request: Request) -> Result<Bytes, NotifyError> {
+        body_of(what, self.exchange(what, request).await?)
+    }
+
+    async fn exchange(&self, what: &str, request: Request) -> Result<Response, NotifyError> {
         // The growing timeout is shared by the whole process, because a machine has only one metadata service.
         static GROWTH: std::sync::LazyLock<DoublingTimeout> = std::sync::LazyLock::new(DoublingTimeout::default);
 
@@ -90,11 +109,14 @@ impl Provider<'_> {
             GROWTH.hit();
         }
 
-        let response = answer.map_err(|error| unavailable(&format!("{what}: {}", error.message)))?;
-        match response.status {
-            200 => Ok(response.body),
-            status => Err(unavailable(&format!("{what}: unexpected status code {status}"))),
-        }
+        answer.map_err(|error| unavailable(&format!("{what}: {}", error.message)))
+    }
+}
+
+fn body_of(what: &str, response: Response) -> Result<Bytes, NotifyError> {
+    match response.status {
+        200 => Ok(response.body),
+        status => Err(unavailable(&format!("{what}: unexpected status code {status}"))),
     }
 }
 

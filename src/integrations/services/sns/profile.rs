@@ -49,24 +49,44 @@ impl Profiles {
         self.0.get(name)
     }
 
+    /// Adds the profiles in `text`, which is read as leniently as AWS's SDK for Go reads it.
     fn add(&mut self, text: &str, profile_of: fn(&str) -> Option<&str>) {
         let mut current: Option<&mut Profile> = None;
+        // A key without a value opens a block of indented settings, of which none matters here.
+        let mut is_in_block = false;
+
         for line in text.lines() {
-            // Indented lines belong to nested settings, of which none matters here.
-            if line.starts_with([' ', '\t', '#', ';']) {
+            let is_nested = is_in_block && line.starts_with([' ', '\t']);
+            let line = line.trim();
+            if line.starts_with(['#', ';']) {
                 continue;
             }
 
-            if let Some((section, _)) = line.trim().strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
                 current = profile_of(section.trim()).map(|name| self.0.entry(name.to_owned()).or_default());
-            } else if let Some(profile) = &mut current
-                && let Some((key, value)) = line.split_once('=')
+                is_in_block = false;
+            } else if !is_nested
+                && let Some(profile) = &mut current
+                && let Some((key, rest)) = line.split_once(['=', ':'])
             {
-                let value = value.split(" #").next().unwrap_or(value).split(" ;").next().unwrap_or(value);
-                profile.0.insert(key.trim().to_ascii_lowercase(), value.trim().to_owned());
+                let value = unquoted(without_comment(rest).trim());
+                is_in_block = value.is_empty();
+                profile.0.insert(key.trim().to_ascii_lowercase(), value.to_owned());
             }
         }
     }
+}
+
+/// Cuts off a comment, which begins with `#` or `;` after a blank.
+fn without_comment(value: &str) -> &str {
+    let starts = [" #", " ;", "\t#", "\t;"].into_iter().filter_map(|mark| value.find(mark));
+    starts.min().and_then(|start| value.get(..start)).unwrap_or(value)
+}
+
+/// Removes the quotes around `value`, unless they belong to two words, as in a command with quoted arguments.
+fn unquoted(value: &str) -> &str {
+    let inside = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote).filter(|inner| !inner.contains(quote));
+    inside('"').or_else(|| inside('\'')).unwrap_or(value)
 }
 
 /// Returns the profile name for a `section` of the config file, which is `profile NAME` or `default`. `None` for any
@@ -107,6 +127,26 @@ mod tests {
         assert_eq!((ops.get("s3"), ops.get("max")), (None, None));
         assert_eq!(profiles.get("default").unwrap().get("region"), Some("eu-west-1"));
         assert!(profiles.get("sso-session s").is_none());
+    }
+
+    #[test]
+    fn values_are_found_in_each_form_that_the_sdk_reads() {
+        for (text, expected) in [
+            ("[a]\n  other = 1\n  key = arn:v=\n", "arn:v="),
+            ("\t[a] # note\r\n\tkey = v\t; note\r\n", "v"),
+            ("[a]\nkey: arn:v=\n", "arn:v="),
+            ("[a]\nkey = \"v w\" # note\n", "v w"),
+            ("[a]\nkey='v#w'\n", "v#w"),
+            ("[a]\nkey = \"/my tool\" \"v\"\n", "\"/my tool\" \"v\""),
+            ("[a]\nkey = v\n  # key = comment\n", "v"),
+            ("[a]\nkey = v\ns3 = # note\n  max = 3\n\n  key = nested\n", "v"),
+            ("[a]\ns3 =\n  max = 3\nother = 1\n  key = v\n", "v"),
+            ("[b]\ns3 =\n  [a]\n  key = v\n", "v"),
+        ] {
+            let mut profiles = Profiles::default();
+            profiles.add(text, |section| Some(section));
+            assert_eq!(profiles.get("a").unwrap().get("key"), Some(expected), "{text:?}");
+        }
     }
 
     #[tokio::test]

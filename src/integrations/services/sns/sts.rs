@@ -3,8 +3,9 @@
 use url::form_urlencoded::Serializer;
 
 use super::{
+    BUSY,
     credentials::{Credentials, Provider, unavailable},
-    response::element,
+    response::{code, element, error_detail},
     sign::{Endpoint, Scope},
 };
 use crate::{
@@ -16,6 +17,9 @@ use crate::{
 const VERSION: &str = "2011-06-15";
 /// The lifetime to request for a role's credentials. It is the same as the AWS SDK requests.
 const LIFETIME_SECONDS: &str = "900";
+/// The codes of errors that may pass by themselves, besides throttling. STS sends them with status 400, also if it
+/// merely failed to fetch the identity provider's key.
+const TRANSIENT: [&str; 2] = ["InvalidIdentityToken", "IDPCommunicationError"];
 
 /// An IAM role to assume through STS, with the external id and session name for the request.
 #[derive(Clone, Copy)]
@@ -40,11 +44,15 @@ impl Provider<'_> {
         const ACTION: &str = "AssumeRoleWithWebIdentity";
         let token = read_text_file(file.as_ref()).await;
         let token = token.map_err(|error| unavailable(&format!("web identity token: {error}")))?;
+        let token = token.trim();
+        if token.is_empty() {
+            return Err(unavailable(&format!("web identity token: the file {file} is empty")));
+        }
 
-        let request = self.sts()?.post(self.form(ACTION, role, &[("WebIdentityToken", token.trim())]));
+        let request = self.sts()?.post(self.form(ACTION, role, &[("WebIdentityToken", token)]));
         let answered = self.fetch_role(ACTION, request).await;
         // The answer may repeat the token.
-        answered.map_err(|error| NotifyError { message: error.message.replace(token.trim(), "<redacted>"), ..error })
+        answered.map_err(|error| NotifyError { message: error.message.replace(token, "<redacted>"), ..error })
     }
 
     /// Returns the form body for the STS `action`, including the parameters of `more` that are not empty.
@@ -70,9 +78,14 @@ impl Provider<'_> {
 
     async fn fetch_role(&self, action: &str, request: Request) -> Result<Credentials, NotifyError> {
         let response = self.sender.exchange(request).await?;
-        http_status::check_with(&response, &[], self.sender.now(), super::response::error_detail)
+        let may_pass = code(&response).is_some_and(|code| BUSY.iter().chain(&TRANSIENT).any(|known| *known == code));
+        http_status::check_with(&response, &[], self.sender.now(), error_detail)
             .map_err(NotifyError::not_caused_by_text)
-            .map_err(|error| NotifyError { message: format!("STS {action}: {}", error.message), ..error })?;
+            .map_err(|error| NotifyError {
+                message: format!("STS {action}: {}", error.message),
+                retry: error.retry || may_pass,
+                ..error
+            })?;
 
         let body = String::from_utf8_lossy(&response.body);
         read(&body).ok_or_else(|| unavailable(&format!("STS {action}: the answer holds no credentials")))

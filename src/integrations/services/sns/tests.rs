@@ -154,6 +154,47 @@ async fn a_web_identity_is_exchanged_for_a_role_without_a_signature() {
     assert!(!run.failure().message.contains("web-token"), "{}", run.failure());
 }
 
+/// Publishes with a web identity whose file holds `token`, against an STS that gives `answer`.
+async fn with_web_identity(token: &str, answer: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Run {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("token");
+    std::fs::write(&file, token).unwrap();
+
+    let environment = |server: &Server| {
+        Environment::of([
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", file.to_str().unwrap()),
+            ("AWS_ROLE_ARN", "arn:web"),
+            ("AWS_ENDPOINT_URL_STS", &server.url("/sts")),
+            ("AWS_EC2_METADATA_DISABLED", "true"),
+        ])
+    };
+    Run::new(answer, SigV4::default(), environment).await
+}
+
+#[tokio::test]
+async fn only_a_transient_error_of_sts_is_retried() {
+    for (code, is_retried) in [
+        ("Throttling", true),
+        ("InvalidIdentityToken", true),
+        ("IDPCommunicationError", true),
+        ("ValidationError", false),
+    ] {
+        let answer = move |_: &Seen| Answer::status(400).body(format!("<Error><Code>{code}</Code></Error>"));
+        let run = with_web_identity("web-token", answer).await;
+        assert!(run.failure().message.ends_with(code), "{}", run.failure());
+        assert_eq!(run.failure().retry, is_retried, "{code}");
+    }
+}
+
+#[tokio::test]
+async fn an_empty_token_file_is_named_and_nothing_is_sent() {
+    for token in ["", " \n"] {
+        let run = with_web_identity(token, nothing).await;
+        assert!(run.failure().retry && run.failure().message.ends_with("/token is empty"), "{}", run.failure());
+        assert!(run.server.seen().is_empty());
+    }
+}
+
 #[tokio::test]
 async fn container_credentials_are_fetched_with_the_authorization_token() {
     let dir = tempfile::tempdir().unwrap();
@@ -190,6 +231,34 @@ async fn instance_credentials_are_fetched_with_a_session_token() {
     let off = |_: &Server| Environment::of([("AWS_EC2_METADATA_DISABLED", "true")]);
     let run = Run::new(nothing, SigV4::default(), off).await;
     assert!(run.failure().retry && run.failure().message.contains("none are configured"), "{}", run.failure());
+}
+
+#[tokio::test]
+async fn a_metadata_service_that_issues_no_tokens_is_asked_without_one() {
+    for (status, v1_disabled, is_asked) in
+        [(403, "false", true), (404, "false", true), (405, "false", true), (403, "true", false), (400, "false", false)]
+    {
+        let answer = move |seen: &Seen| match seen.uri.as_str() {
+            "/latest/api/token" => Answer::status(status),
+            "/latest/meta-data/iam/security-credentials/" => Answer::ok().body("my-role"),
+            _ => Answer::ok().body(json("EC2", FAR)),
+        };
+        let environment = |server: &Server| {
+            Environment::of([
+                ("AWS_EC2_METADATA_SERVICE_ENDPOINT", server.url("").as_str()),
+                ("AWS_EC2_METADATA_V1_DISABLED", v1_disabled),
+            ])
+        };
+
+        let run = Run::new(answer, SigV4::default(), environment).await;
+        if is_asked {
+            assert_eq!(run.signer(), "EC2");
+            assert_eq!(run.server.seen()[1].header("x-aws-ec2-metadata-token"), None);
+        } else {
+            assert!(run.failure().message.ends_with(&format!("status code {status}")), "{}", run.failure());
+            assert_eq!(run.server.seen().len(), 1);
+        }
+    }
 }
 
 #[tokio::test]
