@@ -1,4 +1,4 @@
-//! Tests with HTTP/2 servers that reject requests, processed or not.
+//! Tests with HTTP/2 servers that reject requests, processed or not, or that answer in unusual ways.
 
 use std::sync::{
     Arc,
@@ -17,6 +17,7 @@ use crate::net::{
     settings::HttpConfig,
 };
 
+const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const RST_STREAM: u8 = 3;
 const SETTINGS: u8 = 4;
@@ -26,6 +27,8 @@ const GOAWAY: u8 = 7;
 enum Reply {
     Ok,
     LargeHead,
+    /// Follows the body with an empty DATA frame that does not end the stream.
+    EmptyFrame,
     /// Sends a GOAWAY that names an earlier stream as the last, so the request counts as unprocessed.
     Retire,
     Refuse,
@@ -62,6 +65,13 @@ async fn serve(
             Reply::Ok => frame(HEADERS, 5, id, &[0x88]),
             // Entry 16 is a header that counts as 60 bytes.
             Reply::LargeHead => frame(HEADERS, 5, id, &[&[0x88][..], &[0x90; 500]].concat()),
+            Reply::EmptyFrame => [
+                frame(HEADERS, 4, id, &[0x88]),
+                frame(DATA, 0, id, b"ok"),
+                frame(DATA, 0, id, &[]),
+                frame(DATA, 1, id, &[]),
+            ]
+            .concat(),
             Reply::Retire => go_away(id.saturating_sub(2)),
             Reply::Refuse => frame(RST_STREAM, 0, id, &[0, 0, 0, 7]),
             Reply::AcceptAndClose => go_away(id),
@@ -121,4 +131,27 @@ async fn a_request_that_the_server_may_have_processed_is_not_sent_again() {
 #[tokio::test]
 async fn a_response_head_of_30_kb_is_accepted() {
     assert_eq!(outcome(&[Reply::LargeHead]).await, (Ok(200), 1));
+}
+
+#[tokio::test]
+async fn empty_data_frames_in_each_answer_do_not_end_the_connection() {
+    let authority = Authority::new();
+    let acceptor = TlsAcceptor::from(server_config(&authority.identity("127.0.0.1"), None));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}/", listener.local_addr().unwrap());
+
+    // Only one connection is accepted.
+    tokio::spawn(async move {
+        let (socket, _) = listener.accept().await.unwrap();
+        drop(listener);
+        socket.set_nodelay(true).unwrap();
+        serve(acceptor.accept(socket).await.unwrap(), || Reply::EmptyFrame).await
+    });
+
+    // Some releases of the crate h2 take the 101st empty frame for a flood.
+    let client = client(&HttpConfig { tls: authority.tls(), ..plain() });
+    for number in 1..=150 {
+        let response = client.send(post(url.clone())).await;
+        assert_eq!(response.map(|response| response.status), Ok(200), "request {number}");
+    }
 }
