@@ -264,7 +264,8 @@ fn alert_list(alerts: impl IntoIterator<Item = AlertData>) -> Value {
     Value::flat_list(ListKind::Alerts, alerts.into_iter().map(|alert| Value::Alert(Arc::new(alert))).collect())
 }
 
-/// Returns the labels that have the same value in all `sets`.
+/// Returns the labels that have the same value in all `sets`. As in Alertmanager, an empty value in the first set
+/// equals a missing one in the others.
 fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = sets.next() else {
         return Labels::default();
@@ -275,7 +276,7 @@ fn common<'a>(mut sets: impl Iterator<Item = &'a Labels>) -> Labels {
         if shared.is_empty() {
             break;
         }
-        shared.retain(|(name, value)| set.get(name) == Some(value));
+        shared.retain(|(name, value)| set.get(name).unwrap_or_default() == *value);
     }
     Labels::from_sorted(&shared)
 }

@@ -97,6 +97,19 @@ fn a_notification_becomes_the_data_of_its_templates() {
 }
 
 #[test]
+fn an_empty_annotation_of_the_first_alert_is_common_with_a_missing_one() {
+    let common = |first: &[(&str, &str)], second: &[(&str, &str)]| {
+        let alerts = vec![alert(&[("a", "1")], first, None), alert(&[("a", "2")], second, None)];
+        let data = Notification { alerts, ..notification() }.template_data();
+        shipped().text("{{ .CommonAnnotations.Names }}", &data).unwrap()
+    };
+
+    assert_eq!(common(&[("runbook", "")], &[]), "[runbook]");
+    assert_eq!(common(&[("runbook", "")], &[("runbook", "r")]), "[]");
+    assert_eq!(common(&[], &[("runbook", "")]), "[]");
+}
+
+#[test]
 fn a_later_definition_replaces_a_shipped_one_in_both_engines_unless_it_is_empty() {
     let templates = Templates::from_texts([
         ("a.tmpl", r#"{{ define "__subject" }}own <b>{{ end }}{{ define "slack.default.color" }} {{ end }}"#),
