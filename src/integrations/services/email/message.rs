@@ -26,6 +26,9 @@ use crate::{
     template::{Data, Rendered, TemplateError, Templates, html_escaped},
 };
 
+/// The most characters of a list of addresses that an error quotes.
+const QUOTED_CHARS_MAX: usize = 1000;
+
 /// A composed mail with its envelope, ready to be sent.
 #[derive(Debug)]
 pub(super) struct Message {
@@ -44,8 +47,8 @@ pub(super) struct Message {
 pub(super) enum MessageError {
     #[error("execute {what} template: {source}")]
     Template { what: String, source: TemplateError },
-    #[error("parse '{what}' addresses: {source}")]
-    Address { what: &'static str, source: AddressError },
+    #[error("parse '{what}' addresses: {source}, in {text:?}")]
+    Address { what: &'static str, text: String, source: AddressError },
     #[error("must be exactly one 'from' address (got: {0})")]
     Senders(usize),
 }
@@ -134,7 +137,12 @@ impl Writer<'_> {
     fn addresses(&self, what: &'static str, template: &str) -> Result<Vec<Address>, MessageError> {
         let text = self.text(&format!("'{what}'"), template)?;
         // A template often ends with a line break.
-        parse_list(text.trim()).map_err(|source| MessageError::Address { what, source })
+        let text = text.trim();
+        parse_list(text).map_err(|source| MessageError::Address {
+            what,
+            text: text.chars().take(QUOTED_CHARS_MAX).collect(),
+            source,
+        })
     }
 
     /// Appends the configured headers to `out`, followed by the default and generated ones.

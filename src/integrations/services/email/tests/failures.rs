@@ -255,6 +255,10 @@ async fn bad_templates_and_addresses_fail_permanently_before_connecting() {
             "must be exactly one 'from' address (got: 2)",
         ),
         (EmailConfig { from: "nobody".into(), ..config.clone() }, "parse 'from' addresses: mail: missing '@'"),
+        (
+            EmailConfig { to: r#"a@x.org, {{ "ops.x.org" }}"#.into(), ..config.clone() },
+            r#"parse 'to' addresses: mail: missing '@' or angle-addr, in "a@x.org, ops.x.org""#,
+        ),
         (EmailConfig { to: "{{ .CommonLabels.team }}".into(), ..config }, "parse 'to' addresses: mail: no address"),
     ];
 
