@@ -20,6 +20,7 @@ use serde_json::json;
 use crate::support::{Server, cluster::LocalCluster, dir_with, wait_for};
 
 const LIMIT: Duration = Duration::from_secs(30);
+const LOGIN: &str = "Bearer sesame";
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 const PARENT: &str = "b7ad6b7169203331";
 
@@ -64,6 +65,10 @@ struct Outside {
 
 impl Outside {
     fn start() -> Self {
+        Self::with(false)
+    }
+
+    fn with(needs_login: bool) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
@@ -73,7 +78,8 @@ impl Outside {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
                 let (spans, hooked) = state.clone();
-                let service = service_fn(move |request| take(request, Arc::clone(&spans), Arc::clone(&hooked)));
+                let service =
+                    service_fn(move |request| take(request, Arc::clone(&spans), Arc::clone(&hooked), needs_login));
                 tokio::spawn(async move {
                     let builder = hyper_util::server::conn::auto::Builder::new(TokioExecutor::new());
                     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
@@ -105,6 +111,7 @@ async fn take(
     request: Request<Incoming>,
     spans: Arc<Mutex<BTreeMap<String, Vec<Span>>>>,
     hooked: Arc<Mutex<Vec<HeaderMap>>>,
+    needs_login: bool,
 ) -> Result<Response<BoxBody<Bytes, Infallible>>, Infallible> {
     let (parts, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
@@ -112,6 +119,9 @@ async fn take(
         "/hook" => {
             hooked.lock().unwrap().push(parts.headers);
             return Ok(Response::new(Full::default().boxed()));
+        }
+        _ if needs_login && parts.headers.get("authorization").is_none_or(|login| login != LOGIN) => {
+            return Ok(Response::builder().status(401).body(Full::default().boxed()).unwrap());
         }
         "/v1/traces" => (body.to_vec(), Full::default().boxed()),
         path => {
@@ -223,4 +233,23 @@ fn an_invalid_tracing_section_prevents_the_start() {
     let dir = dir_with("route: {receiver: r}\nreceivers: [{name: r}]\ntracing: {endpoint: 'http://x:4318'}\n");
     let log = Server::try_start(dir.path(), &[]).err().unwrap();
     assert!(log.contains("failed to build a new tracer provider: tracing endpoint must be host:port"), "{log}");
+}
+
+#[test]
+fn a_collector_gets_the_configured_authorization_header() {
+    for client in ["grpc", "http"] {
+        let outside = Outside::with(true);
+        let dir = dir_with(&outside.config(&format!(
+            "tracing: {{client_type: {client}, endpoint: '{}', insecure: true, sampling_fraction: 1, \
+             headers: {{Authorization: {{secrets: [{LOGIN}]}}}}}}",
+            outside.address
+        )));
+        let server = Server::start(dir.path(), &[]);
+        post(&server, "A");
+        assert!(!server.text("/api/v2/status").contains("sesame"));
+
+        // Queued spans are exported at shutdown.
+        assert_eq!(server.stop(), Some(0));
+        assert_eq!(outside.count("POST /api/v2/alerts"), 1, "{client}");
+    }
 }

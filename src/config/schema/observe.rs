@@ -1,9 +1,9 @@
 //! Defines the keys, defaults and checks of the configuration sections `tracing` and `event_recorder`.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 
 use super::{
-    http::{Headers, Http, Tls},
+    http::{Header, Http, Tls},
     required,
 };
 use crate::{
@@ -21,7 +21,7 @@ structure! {
         sampling_fraction: f64;
         insecure: bool;
         tls_config: Option<Box<Tls>>;
-        headers: Option<Headers>;
+        headers: Option<BTreeMap<String, Header>>;
         compression: String;
         timeout: PromDuration;
     }

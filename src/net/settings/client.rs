@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use super::{
     Secret, SecretSource,
-    http::{self, GRANT_JWT, Headers, Http, Tls},
+    http::{self, GRANT_JWT, Http, Tls},
     values::{ProxyUrl, SecretText},
 };
 use crate::go::yaml::{self, Payload, decode::Dump as _};
@@ -140,7 +140,7 @@ pub fn http_config(file: &Http) -> HttpConfig {
             from_environment: file.proxy_from_environment,
             connect_header: connect_header(&file.proxy_connect_header),
         },
-        headers: file.http_headers.as_ref().map(headers).unwrap_or_default(),
+        headers: file.http_headers.as_ref().map(|block| headers(&block.0)).unwrap_or_default(),
         has_secret_ref: has_secret_ref(file),
     }
 }
@@ -200,9 +200,9 @@ fn connect_header(file: &BTreeMap<String, Vec<SecretText>>) -> Vec<(String, Vec<
     file.iter().map(|(name, values)| (name.clone(), values.iter().map(|value| value.0.clone()).collect())).collect()
 }
 
-/// Converts `http_headers` into a list of canonical header names, each with its values in sending order.
+/// Converts a block of headers into a list of canonical header names, each with its values in sending order.
 #[must_use]
-pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
+pub fn headers(file: &BTreeMap<String, http::Header>) -> Vec<(String, Vec<HeaderValueSource>)> {
     let sources = |header: &http::Header| {
         let values = header.values.iter().map(|value| HeaderValueSource::Plain(value.clone()));
         let secrets = header.secrets.iter().map(|secret| HeaderValueSource::Secret(secret.0.clone()));
@@ -210,7 +210,7 @@ pub fn headers(file: &Headers) -> Vec<(String, Vec<HeaderValueSource>)> {
         values.chain(secrets).chain(files).collect()
     };
 
-    file.0.iter().map(|(name, header)| (http::canonical_header(name), sources(header))).collect()
+    file.iter().map(|(name, header)| (http::canonical_header(name), sources(header))).collect()
 }
 
 /// Converts a validated `tls_config` block into the settings that a TLS client uses.
