@@ -169,8 +169,8 @@ pub enum ServerError {
     /// `asked` describes the request.
     #[error("{what}\n{asked} answered {status}{body}")]
     Refused { what: String, asked: String, status: u16, body: String },
-    #[error("GET {url}: this is no answer of an Alertmanager: {why}")]
-    Unreadable { url: String, why: serde_json::Error },
-    #[error("GET {url}: the answer broke off")]
-    BrokeOff { url: String },
+    #[error("{method} {url}: this is no answer of an Alertmanager: {why}")]
+    Unreadable { method: http::Method, url: String, why: serde_json::Error },
+    #[error("{method} {url}: the answer broke off")]
+    BrokeOff { method: http::Method, url: String },
 }

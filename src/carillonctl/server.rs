@@ -267,7 +267,11 @@ impl Server {
         let shown = format!("{}{path}", self.shown);
 
         let response = self.send(&Method::GET, format!("{}{path}?{pairs}", self.base), &shown, None).await?;
-        if response.body_complete { Ok(response) } else { Err(ServerError::BrokeOff { url: shown }) }
+        if response.body_complete {
+            Ok(response)
+        } else {
+            Err(ServerError::BrokeOff { method: Method::GET, url: shown })
+        }
     }
 
     /// Fetches the body at `path`, an endpoint that only Carillon has. The error for a 404 says that the server may be
@@ -298,7 +302,7 @@ impl Server {
         let answer = self.call(&TEST_RECEIVER, &path, &[], Some(body)).await?;
 
         let read = serde_json::from_slice::<Box<RawValue>>(&answer).and_then(Item::read);
-        read.map_err(|why| ServerError::Unreadable { url: self.url(&path, &[]).1, why })
+        read.map_err(|why| self.unreadable(&TEST_RECEIVER, &path, &[], why))
     }
 
     /// Adds or changes a silence, and returns its id.
@@ -313,7 +317,7 @@ impl Server {
         }
 
         let answer = self.call(&POST_SILENCES, POST_SILENCES.path, &[], Some(body)).await?;
-        let unreadable = |why| ServerError::Unreadable { url: self.url(POST_SILENCES.path, &[]).1, why };
+        let unreadable = |why| self.unreadable(&POST_SILENCES, POST_SILENCES.path, &[], why);
         serde_json::from_slice::<Posted>(&answer).map(|posted| posted.id).map_err(unreadable)
     }
 
@@ -333,7 +337,7 @@ impl Server {
         let answer = self.call(operation, operation.path, query, None).await?;
         let read = serde_json::from_slice::<Vec<Box<RawValue>>>(&answer)
             .and_then(|items| items.into_iter().map(Item::read).collect());
-        read.map_err(|why| ServerError::Unreadable { url: self.url(operation.path, query).1, why })
+        read.map_err(|why| self.unreadable(operation, operation.path, query, why))
     }
 
     async fn get<T: DeserializeOwned>(
@@ -344,7 +348,17 @@ impl Server {
     ) -> Result<Item<T>, ServerError> {
         let answer = self.call(operation, path, query, None).await?;
         let read = serde_json::from_slice::<Box<RawValue>>(&answer).and_then(Item::read);
-        read.map_err(|why| ServerError::Unreadable { url: self.url(path, query).1, why })
+        read.map_err(|why| self.unreadable(operation, path, query, why))
+    }
+
+    fn unreadable(
+        &self,
+        operation: &Operation,
+        path: &str,
+        query: &[QueryParam],
+        why: serde_json::Error,
+    ) -> ServerError {
+        ServerError::Unreadable { method: operation.method.clone(), url: self.url(path, query).1, why }
     }
 
     /// Returns the URL of `path` in API v2 twice: for the request, and with the password masked for messages.
@@ -371,7 +385,7 @@ impl Server {
             return Err(refused(operation, &shown, &response));
         }
         if !response.body_complete {
-            return Err(ServerError::BrokeOff { url: shown });
+            return Err(ServerError::BrokeOff { method: operation.method.clone(), url: shown });
         }
         Ok(response.body)
     }

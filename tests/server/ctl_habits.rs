@@ -232,6 +232,17 @@ fn a_command_that_succeeds_gives_no_hint_in_a_pipe_or_under_the_name_amtool() {
 }
 
 #[test]
+fn an_unreadable_answer_is_reported_with_the_method_of_its_request() {
+    let other = Hook::start();
+    let address = other.url().replace("http://", "").replace("/hook", "");
+
+    for (line, method) in [("silence add a=b -a me -c why", "POST"), ("silence query", "GET")] {
+        let (code, _, errors) = ctl(&address, line, &[]);
+        assert!(code == 1 && errors.contains(&format!("{method} http://{address}/api/v2/silences")), "{errors}");
+    }
+}
+
+#[test]
 fn the_proxy_variables_count_except_for_loopback() {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);
