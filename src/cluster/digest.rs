@@ -13,9 +13,6 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::base::shrink::shrink;
 
-/// The feature bit in a handshake by which a node says that it can compute digests of its state in every [`Scope`].
-pub(super) const FEATURE_SCOPES: u64 = 4;
-
 const BUCKETS_MAX: usize = 4096;
 /// How many outdated entries the queue of times for rehashing records may hold before it is rebuilt. This is in
 /// addition to one entry per record.
@@ -39,16 +36,6 @@ pub enum Scope {
     /// The digest covers the data that a peer would store, and not discard, on receiving it. It serves full state
     /// exchanges, and computing it may take a pass over all records.
     Kept,
-    /// The digest covers all data of every record. Releases up to 0.4.0 can compute no other digest.
-    Whole,
-}
-
-impl Scope {
-    /// Returns the digest scope to use with a peer whose handshake has the feature bits `features`: `self` if the peer
-    /// supports all scopes, otherwise [`Scope::Whole`].
-    pub(super) fn with_peer(self, features: u64) -> Scope {
-        if features & FEATURE_SCOPES == 0 { Scope::Whole } else { self }
-    }
 }
 
 /// The short form of a digest, which nodes send periodically to check that their states match: the number of records

@@ -18,7 +18,7 @@ use super::{
     identity::Identity,
     route::Route,
     streams::frames::StreamError,
-    wire::{FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, Phase, Refused, WireMember, WireState},
+    wire::{Hello, Phase, Refused, WireMember, WireState},
 };
 
 /// The maximum number of peers in the table. It only bounds memory, and is far above the size of any real cluster.
@@ -63,7 +63,6 @@ pub(super) struct Peer {
     instance: Option<u64>,
     version: String,
     phase: Option<Phase>,
-    pub features: u64,
     clock_offset: Option<TimeDelta>,
     exchanged_at: Option<Instant>,
     needs_exchange: bool,
@@ -106,7 +105,6 @@ impl Peer {
             instance: None,
             version: String::new(),
             phase: None,
-            features: 0,
             clock_offset: None,
             exchanged_at: None,
             needs_exchange: true,
@@ -174,11 +172,11 @@ impl Peer {
     }
 
     pub fn accepts_heartbeats(&self, now: Instant) -> bool {
-        self.features & FEATURE_HEARTBEATS != 0 && self.path.full_probes_until.is_none_or(|until| until <= now)
+        self.has_shaken_hands() && self.path.full_probes_until.is_none_or(|until| until <= now)
     }
 
-    pub fn speaks_memberlist(&self) -> bool {
-        self.features & FEATURE_MEMBERLIST != 0
+    pub fn has_shaken_hands(&self) -> bool {
+        self.instance.is_some()
     }
 
     fn is_settled(&self) -> bool {
@@ -215,7 +213,7 @@ impl Peer {
     /// Logs one warning if the peer's advertised address leads to this node. It does so only after a handshake with the
     /// peer, because otherwise the entry may describe a dead predecessor of this node.
     fn warn_of_address(&mut self) {
-        if self.route.leads_here() && self.instance.is_some() && !self.path.has_warned {
+        if self.route.leads_here() && self.has_shaken_hands() && !self.path.has_warned {
             self.path.has_warned = true;
             tracing::warn!(
                 peer = &*self.identity.name,
@@ -520,7 +518,6 @@ impl Peers {
 
         peer.version = hello.version;
         peer.on_phase(hello.phase);
-        peer.features = hello.features;
         peer.path.tcp_works = Some(true);
         peer.warn_of_address();
 

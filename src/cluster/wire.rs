@@ -250,8 +250,7 @@ pub(super) struct Hello {
     /// The optional features that the sending node supports, one bit each.
     pub features: u64,
     pub addressee: Addressee,
-    /// For each of `members`, the milliseconds since it went down or left, or 0 if it is live. Releases up to 0.4.0
-    /// send an empty list.
+    /// For each of `members`, the milliseconds since it went down or left, or 0 if it is live.
     pub gone_ms: Vec<u64>,
     /// The addresses that the sending node's `--cluster.peer` resolved to before its restart and no longer does.
     /// Addresses at which it has seen a live member are left out.
@@ -269,11 +268,9 @@ pub(super) enum Addressee {
     NamedOrSeed(Arc<str>),
 }
 
-/// The feature bit of a node that understands [`Heartbeat`] messages.
-pub(super) const FEATURE_HEARTBEATS: u64 = 1;
-/// The bit in a handshake's `features` by which a node says that it understands memberlist's packets. The next higher
-/// bit is taken by `digest::FEATURE_SCOPES`.
-pub(super) const FEATURE_MEMBERLIST: u64 = 2;
+/// The feature bits of a handshake: [`Heartbeat`] messages, memberlist's packets, and the scopes of digests. Every node
+/// has these features, but release 0.8.0 uses each only with a peer that sets its bit.
+pub(super) const FEATURES: u64 = 0b111;
 
 /// The compressed form of a SWIM ping or ack that has no piggybacked updates. It is used only between processes that
 /// have completed a handshake.

@@ -29,7 +29,7 @@ pub(super) fn full_state(env: &Env) -> FullState {
     let mut parts = Vec::new();
     let mut bytes = 0;
     for (kind, key) in KEYS.into_iter().filter_map(|key| kind_of(env, key)) {
-        let mut records: Vec<_> = env.state.missing(kind, Scope::Whole, &Digest::default()).collect();
+        let mut records: Vec<_> = env.state.missing(kind, Scope::Kept, &Digest::default()).collect();
         // The state has no order of its own, and a simulation must be repeatable.
         records.sort_unstable();
 

@@ -96,11 +96,10 @@ impl Comparisons {
             Pending { peer: Arc::clone(&peer.identity.name), sent_at: env.clock.monotonic(), wall: env.wall() };
         self.pending.insert(nonce, pending);
 
-        let scope = Scope::Core.with_peer(peer.features);
         let kinds = env.shared_kinds(env.guard.sharing(peer.instance()));
         // Computing the digest of a large state must not block the node's task.
         tokio::spawn(async move {
-            let roots = kinds.into_iter().map(|kind| (kind, env.state.digest(kind, scope).root())).collect();
+            let roots = kinds.into_iter().map(|kind| (kind, env.state.digest(kind, Scope::Core).root())).collect();
             let compare = Compare { from: env.config.name.clone(), nonce, roots, phase };
             // If the queue is full, the next comparison is soon enough.
             let _ = link.try_send(Message::Compare(compare).encode().into());
@@ -112,14 +111,13 @@ impl Comparisons {
         let Ok(permit) = Arc::clone(&self.env.handlers).try_acquire_owned() else { return };
 
         let peer = peers.get(&compare.from);
-        let scope = Scope::Core.with_peer(peer.map_or(0, |peer| peer.features));
         let kinds = self.env.shared_kinds(self.env.guard.sharing(peer.and_then(Peer::instance)));
         let env = Arc::clone(&self.env);
         tokio::spawn(async move {
             let _permit = permit;
             // Kinds that only one side knows or shares are not compared.
             let agrees =
-                |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind, scope).root() == *root;
+                |(kind, root): &(_, _)| !kinds.contains(kind) || env.state.digest(*kind, Scope::Core).root() == *root;
             let same = compare.roots.iter().all(agrees);
 
             let compared =

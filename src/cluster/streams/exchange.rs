@@ -110,7 +110,7 @@ async fn exchange_with_carillon(
     let theirs = read_digests(&mut frames).await?;
 
     let changed = receive(env, &mut frames, &peer).await?;
-    send(env, &mut frames, &peer, &kinds, &theirs).await?;
+    send(env, &mut frames, &kinds, &theirs).await?;
 
     match frames.reader.read().await? {
         Message::Done => Ok(Answered::Carillon { peer: Box::new(peer), newest, changed }),
@@ -128,7 +128,7 @@ pub async fn answer(env: &Arc<Env>, mut frames: Frames, peer: Hello) {
         let digests = own_digests(env, &peer, &kinds);
         frames.writer.write(&Message::Digests(Digests { digests })).await?;
 
-        send(env, &mut frames, &peer, &kinds, &theirs).await?;
+        send(env, &mut frames, &kinds, &theirs).await?;
         let changed = receive(env, &mut frames, &peer).await?;
         frames.writer.write(&Message::Done).await?;
         Ok::<_, StreamError>((newest, changed))
@@ -149,9 +149,8 @@ async fn kinds_for(env: &Env, peer: &Hello) -> Vec<Kind> {
 }
 
 fn own_digests(env: &Env, peer: &Hello, kinds: &[Kind]) -> Vec<(Kind, Digest)> {
-    let scope = Scope::Kept.with_peer(peer.features);
     let common = kinds.iter().copied().filter(|kind| peer.kinds.contains(kind));
-    common.map(|kind| (kind, env.state.digest(kind, scope))).collect()
+    common.map(|kind| (kind, env.state.digest(kind, Scope::Kept))).collect()
 }
 
 async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, StreamError> {
@@ -162,18 +161,11 @@ async fn read_digests(frames: &mut Frames) -> Result<Vec<(Kind, Digest)>, Stream
 }
 
 /// Sends the records of `kinds` that the peer lacks according to its digests `theirs`, followed by `Done`.
-async fn send(
-    env: &Env,
-    frames: &mut Frames,
-    peer: &Hello,
-    kinds: &[Kind],
-    theirs: &[(Kind, Digest)],
-) -> Result<(), StreamError> {
-    let scope = Scope::Kept.with_peer(peer.features);
+async fn send(env: &Env, frames: &mut Frames, kinds: &[Kind], theirs: &[(Kind, Digest)]) -> Result<(), StreamError> {
     for (kind, digest) in theirs.iter().filter(|(kind, _)| kinds.contains(kind)) {
         let mut records = Vec::new();
         let mut bytes = 0;
-        for record in env.state.missing(*kind, scope, digest) {
+        for record in env.state.missing(*kind, Scope::Kept, digest) {
             if record.len() > RECORD_BYTES_MAX {
                 env.limit_reached("record");
                 continue;

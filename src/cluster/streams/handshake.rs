@@ -7,12 +7,11 @@ use tokio::{io::AsyncReadExt, time::timeout};
 
 use super::frames::{self, Frames, StreamError};
 use crate::cluster::{
-    digest::FEATURE_SCOPES,
     env::{Env, Event, Handshake},
     memberlist,
     network::Stream,
     swim::Verdict,
-    wire::{Addressee, FEATURE_HEARTBEATS, FEATURE_MEMBERLIST, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
+    wire::{Addressee, FEATURES, Hello, MAGIC, Message, Purpose, Refused, clock_offset},
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -74,10 +73,6 @@ async fn connect(
         frames.writer.write(&Message::Hello(Box::new(own_hello(env, addressee.clone(), purpose)))).await?;
 
         match frames.reader.read().await.map_err(explain_eof)? {
-            // Earlier releases ignore the addressee and always answer, so the name is checked here too.
-            Message::Hello(hello) if matches!(addressee, Addressee::Named(name) if *name != hello.identity.name) => {
-                Err(StreamError::Refused(Refused::SomeoneElse))
-            }
             Message::Hello(hello) => {
                 let took = env.clock.monotonic().saturating_duration_since(asked);
                 let offset = clock_offset(wall, hello.wall, took);
@@ -234,7 +229,7 @@ fn own_hello(env: &Env, addressee: Addressee, purpose: Purpose) -> Hello {
         newest: shared.newest,
         members: shared.members.iter().map(|(member, _)| member.clone()).collect(),
         phase: shared.phase,
-        features: FEATURE_HEARTBEATS | FEATURE_MEMBERLIST | FEATURE_SCOPES,
+        features: FEATURES,
         addressee,
         gone_ms: shared.members.iter().map(|(_, since)| since.map_or(0, ms_since)).collect(),
         dropped: shared.dropped.clone(),

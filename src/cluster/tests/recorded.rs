@@ -1,5 +1,5 @@
-//! Tests against the traffic of released commits, recorded by `tests/stored/record-traffic`. If a message decodes and
-//! encodes to the same bytes, each release can read what the other writes.
+//! Tests against the traffic of the previous release, recorded by `tests/stored/record-traffic`. If a message decodes
+//! and encodes to the same bytes, each release can read what the other writes.
 
 use std::collections::BTreeSet;
 
@@ -17,59 +17,15 @@ use crate::base::random::Random;
 pub struct Recording {
     plain: &'static str,
     sealed: &'static str,
+    /// The configuration of the recorded nodes.
+    pub config: &'static str,
 }
 
-/// The traffic of commit ebb53bc.
-pub const FIRST: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-1/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-1/sealed.txt"),
+pub const RELEASE_0_8_0: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-0.8.0/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-0.8.0/sealed.txt"),
+    config: include_str!("../../../tests/stored/traffic-0.8.0/config.json"),
 };
-/// The traffic of commit 88cf9f5.
-pub const SECOND: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-88cf9f5/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-88cf9f5/sealed.txt"),
-};
-/// The traffic of commit f27c0ab.
-pub const THIRD: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-f27c0ab/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-f27c0ab/sealed.txt"),
-};
-/// The traffic of commit 8547c87.
-pub const FOURTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-8547c87/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-8547c87/sealed.txt"),
-};
-/// The traffic of commit 36bad68.
-pub const FIFTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-36bad68/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-36bad68/sealed.txt"),
-};
-/// The traffic of release 0.5.0.
-pub const SIXTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-0.5.0/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-0.5.0/sealed.txt"),
-};
-/// The traffic of commit b6f6bc94.
-pub const SEVENTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-b6f6bc94/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-b6f6bc94/sealed.txt"),
-};
-/// The traffic of release 0.6.0.
-pub const EIGHTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-0.6.0/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-0.6.0/sealed.txt"),
-};
-/// The traffic of commit 733f1b0f.
-pub const NINTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-733f1b0f/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-733f1b0f/sealed.txt"),
-};
-/// The traffic of commit 0c946763.
-pub const TENTH: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-0c946763/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-0c946763/sealed.txt"),
-};
-pub const ALL: [Recording; 10] = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH];
 
 /// One recorded datagram, preface or frame.
 pub struct Sent {
@@ -118,31 +74,10 @@ impl Recording {
 
 #[test]
 fn released_messages_are_read_and_written_unchanged() {
-    for recording in ALL {
-        read_and_write(&recording);
-    }
-}
-
-#[test]
-fn released_sealed_datagrams_and_frames_are_opened() {
-    for recording in ALL {
-        open_sealed(&recording);
-    }
-}
-
-fn read_and_write(recording: &Recording) {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
-    for (bytes, message) in recording.messages() {
-        // Hellos have had an addressee since f27c0ab, the ages of departures since 0.5.0, and dropped addresses
-        // since 0.6.0.
-        let appended: &[u8] = match message {
-            Message::Hello(_) if [FIRST.plain, SECOND.plain].contains(&recording.plain) => &[0, 0, 0],
-            Message::Hello(_) if [THIRD.plain, FOURTH.plain, FIFTH.plain].contains(&recording.plain) => &[0, 0],
-            Message::Hello(_) if [SIXTH.plain, SEVENTH.plain].contains(&recording.plain) => &[0],
-            _ => &[],
-        };
-        assert_eq!(message.encode(), [&bytes, appended].concat(), "{message:?}");
+    for (bytes, message) in RELEASE_0_8_0.messages() {
+        assert_eq!(message.encode(), bytes.to_vec(), "{message:?}");
 
         kinds.insert(bytes[0]);
         match message {
@@ -156,9 +91,10 @@ fn read_and_write(recording: &Recording) {
     assert_eq!(kinds, (1..=17).filter(|kind| *kind != 12).collect(), "all kinds but Refused were recorded");
 }
 
-fn open_sealed(recording: &Recording) {
+#[test]
+fn released_sealed_datagrams_and_frames_are_opened() {
     let keyring = Keyring::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
-    let traffic = parse(recording.sealed);
+    let traffic = parse(RELEASE_0_8_0.sealed);
     let sent = |channel, sender| -> Vec<&[u8]> {
         traffic
             .iter()

@@ -18,7 +18,7 @@ use super::{
     super::{
         Kind, Network, Urgency,
         network::{Datagrams, Listener, Stream},
-        wire::{Addressee, Hello, Message},
+        wire::{Hello, Message},
     },
     lab::{KIND, Lab, TestNode, all_see, config, ip, until, with_seeds},
 };
@@ -34,7 +34,7 @@ const PACKET_BYTES: usize = 28;
 enum Release {
     /// A release that speaks this protocol version and the next, with more fields and more kinds of messages.
     Newer,
-    /// A release that lacks the messages `Settling`, `Reconnect` and `Heartbeat`.
+    /// A release that lacks the last field of `Hello`.
     Older,
 }
 
@@ -46,21 +46,14 @@ impl Release {
             // SWIM packets cannot change, and `Done` has no fields.
             (_, 1 | 2) => vec![message.to_vec()],
             (Release::Newer, _) => vec![b"\xC8something else".to_vec(), [message, b"more fields"].concat()],
-            (Release::Older, 15..=17) => Vec::new(),
             (Release::Older, 11) => {
                 let Ok(Message::Hello(hello)) = Message::decode(&message.to_vec().into()) else { panic!("a Hello") };
-                let hello = Hello { addressee: Addressee::Anyone, gone_ms: Vec::new(), dropped: Vec::new(), ..*hello };
-                let message = Message::Hello(Box::new(hello)).encode();
-                // Cut off the phase, features, addressee, ages and dropped addresses, which take a byte each.
-                vec![message[..message.len() - 5].to_vec()]
+                let message = Message::Hello(Box::new(Hello { dropped: Vec::new(), ..*hello })).encode();
+                // The empty list takes one byte.
+                vec![message[..message.len() - 1].to_vec()]
             }
-            (Release::Older, 8 | 9) => vec![message[..message.len() - 1].to_vec()],
             (Release::Older, _) => vec![message.to_vec()],
         }
-    }
-
-    fn understands(self, message: &[u8]) -> bool {
-        self == Release::Newer || !matches!(message.first(), Some(15..=17))
     }
 
     fn version_max(self) -> u8 {
@@ -117,14 +110,7 @@ impl Datagrams for OtherReleaseUdp {
     }
 
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> BoxFuture<'a, io::Result<(usize, SocketAddr)>> {
-        Box::pin(async move {
-            loop {
-                let (length, from) = self.socket.receive(buffer).await?;
-                if self.release.understands(&buffer[PACKET_BYTES..length]) {
-                    return Ok((length, from));
-                }
-            }
-        })
+        self.socket.receive(buffer)
     }
 
     fn local(&self) -> io::Result<SocketAddr> {
@@ -173,10 +159,7 @@ fn translated(stream: Box<dyn Stream>, release: Release) -> Box<dyn Stream> {
         from_peer.read_exact(&mut preface).await?;
         to_node.write_all(&preface).await?;
         loop {
-            let message = frame(&mut from_peer).await?;
-            if release.understands(&message) {
-                write_frame(&mut to_node, &message).await?;
-            }
+            write_frame(&mut to_node, &frame(&mut from_peer).await?).await?;
         }
     };
 
@@ -294,27 +277,10 @@ fn unknown_records_are_forwarded_between_newer_nodes() {
 }
 
 #[test]
-#[ignore = "long tier"]
-fn older_nodes_and_ours_are_one_cluster() {
-    with_seeds(0..5, |mut lab| async move {
-        for ours in [2, 1] {
-            let nodes = cluster(&mut lab, Release::Older, ours).await;
-            works_as_one(&lab, &nodes, ours).await;
-            last_node_leaves(&nodes).await;
-        }
-    });
-}
-
-#[test]
-fn a_split_from_an_older_node_heals() {
-    with_seeds(0..5, |mut lab| async move {
+fn a_node_whose_hello_lacks_a_trailing_field_is_a_member_like_any_other() {
+    with_seeds(0..2, |mut lab| async move {
         let nodes = cluster(&mut lab, Release::Older, 2).await;
-
-        lab.net.partition(&[&[ip(1), ip(2)], &[ip(3)]]);
-        sleep(20 * SECOND).await;
-        assert!(all_see(&[&nodes[0], &nodes[1]]));
-
-        lab.net.heal();
-        until("all see all again", 15 * SECOND, || all_see(&nodes.iter().collect::<Vec<_>>())).await;
+        works_as_one(&lab, &nodes, 2).await;
+        last_node_leaves(&nodes).await;
     });
 }

@@ -18,7 +18,7 @@ use wire::{Origin, decode_shared, encode_shared};
 
 use super::{
     alert_store::Alerts,
-    nflog::{LogEntry, LogKey, Nflog},
+    nflog::{LogKey, Nflog},
     outbox::{Kind, shared_until},
     silence::Silences,
 };
@@ -215,14 +215,14 @@ impl Replica {
         let Some(digests) = self.persister.outbox().digests() else { return Digest::default() };
         match (kind, scope) {
             (Kind::Silence, _) | (Kind::Log, Scope::Core) => digests.digest(kind, now),
-            (Kind::Log, Scope::Kept) => self.log_digest(now, |entry| self.nflog.exchange_hash(entry, now)),
-            (Kind::Log, Scope::Whole) => self.log_digest(now, LogEntry::content_hash),
+            (Kind::Log, Scope::Kept) => {
+                let entries = self.nflog.shared(now);
+                Digest::of_hashes(
+                    entries.iter().map(|(key, entry)| (key_hash(key), self.nflog.exchange_hash(entry, now))),
+                )
+            }
             (Kind::Alert, _) => digests.alerts_digest(&self.alerts, now),
         }
-    }
-
-    fn log_digest(&self, now: Time, hash: impl Fn(&LogEntry) -> u64) -> Digest {
-        Digest::of_hashes(self.nflog.shared(now).iter().map(|(key, entry)| (key_hash(key), hash(entry))))
     }
 
     /// Returns how many silences, log entries and alerts are tracked for comparison with peers, expired ones included.

@@ -41,7 +41,7 @@ struct AlertMessage {
     accepted_at: Option<Timestamp>,
     #[prost(bool, tag = "10")]
     explicit: bool,
-    // The fields of `Bounds`. The first releases do not know them, and merge without them.
+    // The fields of `Bounds`. Records that the first releases stored lack them.
     #[prost(message, optional, tag = "11")]
     newest_start: Option<Timestamp>,
     #[prost(message, optional, tag = "12")]
@@ -284,36 +284,8 @@ pub(super) mod tests {
         }
     }
 
-    /// An alert's record as the first releases define it.
-    #[derive(Clone, PartialEq, prost::Message)]
-    struct FirstMessage {
-        #[prost(string, repeated, tag = "1")]
-        labels: Vec<String>,
-        #[prost(message, optional, tag = "4")]
-        starts_at: Option<Timestamp>,
-        #[prost(message, optional, tag = "5")]
-        ends_at: Option<Timestamp>,
-        #[prost(uint64, tag = "8")]
-        period: u64,
-        #[prost(bool, tag = "10")]
-        explicit: bool,
-    }
-
     #[test]
-    fn the_first_releases_read_our_records_and_we_read_theirs() {
-        let bounds = Bounds { newest_start: Some(at(40)), ended_through: Some(at(45)), fires_until: Some(at(90)) };
-        let ours = Alert { explicit: true, bounds: Bounds::boxed(bounds), ..alert("a", 44) };
-        let first = FirstMessage::decode(&*encode_alert(&ours)).unwrap();
-        assert_eq!((to_time(first.ends_at.as_ref()), first.period, first.explicit), (at(44), 1, true));
-
-        let theirs = decode_alert(&first.encode_to_vec()).unwrap();
-        assert_eq!((theirs.bounds.as_deref(), theirs.newest_start(), theirs.explicit), (None, at(0), true));
-        // Without bounds, an explicit end wins over a firing copy.
-        assert!(crate::alert::merge(&theirs, &alert("a", 900)).explicit);
-    }
-
-    #[test]
-    fn a_record_of_the_first_release_is_read_and_written_unchanged() {
+    fn a_stored_record_is_read_and_written_unchanged() {
         let recorded = concat!(
             "0a09616c6572746e616d650a0161120773756d6d6172791202c3bc1a062f677261706822",
             "002a02082c320408011005380140ac024a02080250015a0208286202082d6a02085a"

@@ -230,7 +230,7 @@ impl Alertmanagers {
     /// gone.
     pub fn reconcile(&mut self, peers: &mut Peers, transport: &mut Transport, now: Instant) {
         self.carillon_peers =
-            peers.live().filter(|peer| peer.speaks_memberlist()).map(|peer| peer.identity.address).collect();
+            peers.live().filter(|peer| peer.has_shaken_hands()).map(|peer| peer.identity.address).collect();
 
         for member in self.member_table.probed().filter(|member| member.is_confirmed(now) && !member.is_silent(now)) {
             peers.on_replaced(&member.node.name, member.node.address, now);

@@ -1,4 +1,4 @@
-//! Nodes of earlier releases, replayed from recorded traffic, among current nodes.
+//! A node of the previous release, replayed from recorded traffic, among current nodes.
 
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::cluster::{
     codec::{Blob, decode},
-    tests::recorded,
+    tests::recorded::{self, RELEASE_0_8_0},
 };
 
 // Message kinds, as in docs/developing/cluster-protocol.md.
@@ -25,12 +25,6 @@ fn payload<T: DeserializeOwned>(message: &[u8]) -> T {
 
 #[test]
 fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
-    for recording in recorded::ALL {
-        read_and_write(&recording);
-    }
-}
-
-fn read_and_write(recording: &recorded::Recording) {
     fn round_trip<T: Serialize + DeserializeOwned + std::fmt::Debug>(Blob(bytes): Blob) -> String {
         let decoded: T = message::decode(&bytes).unwrap();
         assert_eq!(message::encode(&decoded), bytes, "{decoded:?}");
@@ -38,7 +32,7 @@ fn read_and_write(recording: &recorded::Recording) {
     }
 
     let mut seen = Vec::new();
-    for message in recording.traffic().iter().filter_map(recorded::Sent::message) {
+    for message in RELEASE_0_8_0.traffic().iter().filter_map(recorded::Sent::message) {
         match message[0] {
             CALL => seen.push(round_trip::<PeerRequest>(payload(&message))),
             ANSWER => seen.extend(payload::<Option<Blob>>(&message).map(round_trip::<PeerResponse>)),
@@ -53,59 +47,11 @@ fn read_and_write(recording: &recorded::Recording) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_of_ebb53bc_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::FIRST, super::CONFIG).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_88cf9f5_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::SECOND, super::CONFIG).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_f27c0ab_joins_shares_its_state_and_is_not_repeated() {
-    // The recorded alerts carry the hash of the old node's configuration, and only a node with the same one takes them.
-    replay(&recorded::THIRD, include_str!("../../../../tests/stored/traffic-f27c0ab/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_8547c87_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::FOURTH, include_str!("../../../../tests/stored/traffic-8547c87/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_36bad68_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::FIFTH, include_str!("../../../../tests/stored/traffic-36bad68/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_0_5_0_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::SIXTH, include_str!("../../../../tests/stored/traffic-0.5.0/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_b6f6bc94_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::SEVENTH, include_str!("../../../../tests/stored/traffic-b6f6bc94/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_0_6_0_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::EIGHTH, include_str!("../../../../tests/stored/traffic-0.6.0/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_733f1b0f_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::NINTH, include_str!("../../../../tests/stored/traffic-733f1b0f/config.json")).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_node_of_0c946763_joins_shares_its_state_and_is_not_repeated() {
-    replay(&recorded::TENTH, include_str!("../../../../tests/stored/traffic-0c946763/config.json")).await;
-}
-
-async fn replay(recording: &recorded::Recording, config: &'static str) {
-    // The recorded node addresses its peer by name.
-    let world = World::named(["b", "c", "d"], config, [recording.time() - START; 3]).await;
+async fn a_node_of_the_previous_release_joins_shares_its_state_and_is_not_repeated() {
+    let recording = RELEASE_0_8_0;
+    // The recorded node addresses its peer by name. Its alerts carry the hash of its configuration, and only a node with
+    // the same one takes them.
+    let world = World::named(["b", "c", "d"], recording.config, [recording.time() - START; 3]).await;
     let old = world.net.host(ip(9));
     let to = SocketAddr::new(ip(0), PORT);
     let udp = old.bind(SocketAddr::new(ip(9), PORT)).await.unwrap();
