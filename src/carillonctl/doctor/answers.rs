@@ -52,9 +52,8 @@ pub struct Node {
     pub turns_alerts_away: bool,
     /// The parts of the configuration files that the node ignores.
     pub ignored_parts: Vec<String>,
-    /// The secret files that the node cannot use. `None` if the node is not known to check them, as with an older
-    /// release.
-    pub unusable_files: Option<Vec<String>>,
+    /// The secret files that the node cannot use.
+    pub unusable_files: Vec<String>,
     /// The integrations whose notifications are failing now, each as the label set of its series in the node's metrics.
     pub failing: Vec<String>,
     /// The integrations that have sent a degraded message since the node's start, such as one with a substitute for a

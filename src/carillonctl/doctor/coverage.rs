@@ -28,8 +28,6 @@ pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
             warnings.push(format!(
                 "{name} is an Alertmanager, so its connections, secret files, disk and deliveries were not checked"
             ));
-        } else if node.unusable_files.is_none() {
-            warnings.push(format!("{name} runs an older release, so its secret files were not checked"));
         }
 
         if !node.failing.is_empty() {

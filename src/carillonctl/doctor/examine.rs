@@ -130,7 +130,7 @@ impl Problems {
             );
         }
 
-        for warning in secret_files::warnings(node.unusable_files.as_deref().unwrap_or_default()) {
+        for warning in secret_files::warnings(&node.unusable_files) {
             self.add(
                 format!("on {}, {warning}", named(url, node)),
                 "What needs the file fails on this node. Check its path, its mount and its permissions.",

@@ -122,10 +122,6 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         member.is_self |= member.name == cluster.name;
     }
 
-    // The status omits an empty list, so only the gauge distinguishes a healthy node from an older release.
-    let unusable_files = &status.config.unusable_files;
-    let checks_files = !unusable_files.is_empty() || metrics.contains_key("alertmanager_config_unusable_files");
-
     Node {
         name: cluster.name,
         program: if status.version.is_carillon() { CARILLON } else { ALERTMANAGER },
@@ -140,7 +136,7 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
             .is_some_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp())),
         reload_failed: metrics.get("alertmanager_config_last_reload_successful").is_some_and(|value| value == "0"),
         ignored_parts: status.config.ignored_parts.clone(),
-        unusable_files: checks_files.then(|| unusable_files.clone()),
+        unusable_files: status.config.unusable_files.clone(),
         failing: above_zero(&metrics, "alertmanager_notification_failing_seconds"),
         degraded: above_zero(&metrics, "alertmanager_notifications_degraded_total"),
         deliveries: Vec::new(),

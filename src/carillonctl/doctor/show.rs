@@ -277,12 +277,7 @@ mod tests {
 
     #[test]
     fn no_problem_is_found_only_if_all_was_checked_and_deliveries_work() {
-        let good = || Node {
-            name: "a".to_owned(),
-            config_hash: Some("1".to_owned()),
-            unusable_files: Some(Vec::new()),
-            ..Node::default()
-        };
+        let good = || Node { name: "a".to_owned(), config_hash: Some("1".to_owned()), ..Node::default() };
         assert!(printed(good()).contains("No problem found."));
 
         let peer = Member { name: "b".to_owned(), ..Member::default() };
@@ -290,7 +285,6 @@ mod tests {
         for (node, said) in [
             (Node { config_hash: None, ..good() }, "The metrics of a cannot be read"),
             (Node { program: ALERTMANAGER, ..good() }, "a is an Alertmanager"),
-            (Node { unusable_files: None, ..good() }, "its secret files were not checked"),
             (Node { failing: vec!["email".to_owned()], ..good() }, "Notifications fail on a: email"),
             (Node { degraded: vec!["email".to_owned()], ..good() }, "as configured: email"),
             (Node { deliveries: vec![partly], ..good() }, "email[0] was not as configured: refused"),
