@@ -159,13 +159,9 @@ impl Ui {
 
         let root = match endpoint.form_path().map(|path| format!("api/v2{path}")) {
             Some(path) if parts.uri.path().ends_with(&path) => paths::root_above(path.matches('/').count()),
-            // Pages of earlier releases post their forms outside `/api/v2`, so redirect them there.
-            Some(path) if parts.method == Method::POST => {
-                let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-                return response::redirect(
-                    StatusCode::TEMPORARY_REDIRECT,
-                    &format!("{}{path}{query}", endpoint.root()),
-                );
+            // Serving such a post would bypass a proxy's rules for `/api/v2`.
+            Some(_) if parts.method == Method::POST => {
+                return response::plain(StatusCode::NOT_FOUND, "Nothing was changed. Forms post below /api/v2.");
             }
             _ => endpoint.root(),
         };

@@ -108,12 +108,8 @@ pub fn not_allowed(endpoint: Endpoint<'_>) -> Answer {
 
 /// Redirects with status 303.
 pub fn see_other(to: &str) -> Answer {
-    redirect(StatusCode::SEE_OTHER, to)
-}
-
-pub fn redirect(status: StatusCode, to: &str) -> Answer {
     let mut answer = Response::new(Body::empty());
-    *answer.status_mut() = status;
+    *answer.status_mut() = StatusCode::SEE_OTHER;
     add_page_headers(answer.headers_mut());
     if let Ok(value) = HeaderValue::from_str(to) {
         answer.headers_mut().insert(header::LOCATION, value);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::{Request, header};
 use http_body_util::Full;
 
-use super::address::escaped;
+use super::{address::escaped, paths::form_action};
 use crate::{
     alert::Labels,
     base::clock::Time,
@@ -121,15 +121,11 @@ impl Browser {
         self.post_from(path, fields, "https://am.example").await
     }
 
+    /// Posts a form. `path` is its action, or the path of the page that has the form.
     pub(super) async fn post_from(&self, path: &str, fields: &[(String, String)], origin: &str) -> Reply {
         let body: Vec<String> = fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
-        let request = self.request("POST", path).header("origin", origin);
-        let reply = self.send(request.body(Full::from(body.join("&"))).unwrap()).await;
-
-        match &reply.location {
-            Some(to) if reply.status == 307 => Box::pin(self.post_from(&resolved(path, to), fields, origin)).await,
-            _ => reply,
-        }
+        let request = self.request("POST", &form_action(path)).header("origin", origin);
+        self.send(request.body(Full::from(body.join("&"))).unwrap()).await
     }
 
     pub(super) async fn post_alerts(&self, json: &str) {

@@ -395,6 +395,16 @@ async fn an_invalid_form_shows_its_errors_and_keeps_the_input() {
 }
 
 #[tokio::test]
+async fn a_form_is_refused_at_the_address_of_its_page() {
+    let browser = Browser::new();
+    for page in ["new", "expire", "restore", "acknowledge", "7/edit", "7/expire", "7/extend", "7/skip"] {
+        let request = browser.request("POST", &format!("/silences/{page}")).header("origin", "https://am.example");
+        let reply = browser.send(request.body(Default::default()).unwrap()).await;
+        assert_eq!((reply.status, &*reply.text), (404, "Nothing was changed. Forms post below /api/v2.\n"), "{page}");
+    }
+}
+
+#[tokio::test]
 async fn a_change_needs_the_token_and_the_own_origin() {
     let browser = Browser::new();
     browser.post_labels(&[&[("alertname", "A")], &[("alertname", "B")]]).await;

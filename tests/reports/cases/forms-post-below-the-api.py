@@ -20,7 +20,7 @@ form = urlencode({"token": re.search(r'name="token" value="(\w+)"', editor.text)
 headers = {"Cookie": editor.header("Set-Cookie").split(";")[0], "Content-Type": "application/x-www-form-urlencoded"}
 old = f"/silences/expire?id={known}"
 answer = server.req("POST", old, form, headers)
-check(answer.status == 307 and server.silence(known)["status"]["state"] == "active", "the old address only redirects")
-server.req("POST", urljoin(old, answer.header("Location")), form, headers)
-check(server.silence(known)["status"]["state"] == "expired", "the new address takes the same form")
+check(answer.status == 404 and server.silence(known)["status"]["state"] == "active", "the page's own address refuses the form")
+server.req("POST", f"/api/v2/silence/selected/expire?id={known}", form, headers)
+check(server.silence(known)["status"]["state"] == "expired", "the address below the API takes the same form")
 done()
