@@ -386,7 +386,6 @@ tests:
   - name: one failed post is reported with its status
     input_series:
       - {series: 'alertmanager_alert_posts_failed_total{instance="a",code="401"}', values: 0x4 1x5}
-      - {series: 'alertmanager_alert_posts_forbidden_total{instance="old"}', values: 0x4 1x5}
     alert_rule_test:
       - eval_time: 5m
         alertname: CarillonAlertsTurnedAway
@@ -395,9 +394,4 @@ tests:
             exp_annotations:
               summary: a turns alerts away
               description: A sender gets status 401, so its alerts may not be notified. The manual says what to do for each status.
-              manual: docs/troubleshooting.md#alerts-are-refused
-          - exp_labels: {severity: warning, instance: old}
-            exp_annotations:
-              summary: old turns alerts away
-              description: A sender gets status 403, so its alerts may not be notified. The manual says what to do for each status.
               manual: docs/troubleshooting.md#alerts-are-refused

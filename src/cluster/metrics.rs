@@ -59,10 +59,6 @@ pub struct ClusterMetrics {
     pub peer_lag: IntGaugeVec,
     pub peer_clock_offset_seconds: GaugeVec,
     pub clock_correction_seconds: Gauge,
-    /// The peers' clock offsets in milliseconds. It duplicates the metric in seconds, and is kept because earlier
-    /// releases had it. The same goes for `clock_correction_milliseconds`.
-    pub peer_clock_offset_milliseconds: IntGaugeVec,
-    pub clock_correction_milliseconds: IntGauge,
     pub alertmanagers: IntGauge,
     /// Counts the reads of an Alertmanager's state, by `result`: `success`, `failure` or `skipped`.
     pub alertmanager_reads_total: IntCounterVec,
@@ -305,15 +301,6 @@ impl ClusterMetrics {
                 "alertmanager_cluster_clock_correction_seconds",
                 "Offset from this node's clock to that of the majority.",
             )),
-            peer_clock_offset_milliseconds: m.gauges(
-                "cluster_peer_clock_offset_milliseconds",
-                &["peer"],
-                "A peer's clock minus this node's.",
-            ),
-            clock_correction_milliseconds: m.gauge(
-                "cluster_clock_correction_milliseconds",
-                "Offset from this node's clock to that of the majority.",
-            ),
             alertmanagers: m.gauge("cluster_alertmanagers", "Live members that run Alertmanager."),
             alertmanager_reads_total: reads,
             tls: TlsMetrics::new(&MetricFactory(&Registry::new())),

@@ -1,4 +1,4 @@
-//! The flags, commands, API fields and metrics of every release still exist (docs/upgrade.md).
+//! The flags, commands, API fields and metrics of the releases since 0.8.0 still exist (docs/upgrade.md).
 //!
 //! `tests/stored/interfaces` has a file for each release, with one item a line. A release's file never changes.
 
@@ -10,8 +10,13 @@ use crate::support::{cluster::LocalCluster, hook::Hook, wait_for};
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/interfaces");
 
-/// Defaults that a release has changed, as docs/upgrade.md says: the old and the new item.
-const NEW_DEFAULTS: [(&str, &str); 1] = [("carillon --decisions.max-age=120h", "carillon --decisions.max-age=360h")];
+/// The released items that are gone. docs/upgrade.md names the successor of each.
+const REMOVED: [&str; 4] = [
+    "GET /api/v2/carillon/decisions?outcome=told $.decisions[].outcome string",
+    "GET /api/v2/carillon/decisions?outcome=told $.decisions[].reason string",
+    "metric alertmanager_alert_posts_forbidden_total counter",
+    "metric alertmanager_cluster_clock_correction_milliseconds gauge",
+];
 
 type Interface = BTreeSet<String>;
 
@@ -83,7 +88,7 @@ fn add_http(server: &Path, interface: &mut Interface) {
     add_fields("webhook $", &hook.wait("a notification", |all| Some(all.first()?.json.clone())), interface);
     let decisions = "carillon/decisions?outcome=told";
     wait_for("the decision is recorded", Duration::from_secs(30), || {
-        node.get(&format!("/api/v2/{decisions}")).filter(|body| body.to_string().contains("\"told\""))
+        node.get(&format!("/api/v2/{decisions}")).filter(|body| body.to_string().contains("\"notified\""))
     });
 
     for route in ["alerts", "alerts/groups", "receivers", "silences", "silence/ID", "status", decisions] {
@@ -123,22 +128,20 @@ fn nothing_that_was_released_is_gone() {
     for file in fs::read_dir(RECORDINGS).unwrap() {
         let path = file.unwrap().path();
         let released = fs::read_to_string(&path).unwrap();
-        let today = |item| NEW_DEFAULTS.iter().find(|(old, _)| *old == item).map_or(item, |(_, new)| *new);
-        let gone: Vec<&str> = released.lines().map(today).filter(|item| !current.contains(*item)).collect();
+        let is_gone = |item: &&str| !current.contains(*item) && !REMOVED.contains(item);
+        let gone: Vec<&str> = released.lines().filter(is_gone).collect();
         assert!(gone.is_empty(), "removed or changed since {}:\n{}", path.display(), gone.join("\n"));
         checked += released.lines().count();
     }
     assert!(checked > 300, "only {checked} items are recorded");
 }
 
-/// `CARILLON_RELEASED` names another build of this version to record, and `CARILLON_RELEASED_COMMIT` its commit.
 #[test]
 #[ignore = "a step of docs/developing/releasing.md"]
 fn record_the_interface_of_this_version() {
-    let commit = std::env::var("CARILLON_RELEASED_COMMIT").map(|commit| format!("+{commit}")).unwrap_or_default();
-    let path = Path::new(RECORDINGS).join(format!("{}{commit}.txt", env!("CARGO_PKG_VERSION")));
+    let path = Path::new(RECORDINGS).join(concat!(env!("CARGO_PKG_VERSION"), ".txt"));
     assert!(!path.exists(), "this version is recorded already: set the new one in Cargo.toml");
 
-    let server = std::env::var("CARILLON_RELEASED").unwrap_or_else(|_| env!("CARGO_BIN_EXE_carillon").to_owned());
-    fs::write(path, Vec::from_iter(interface_of(&server)).join("\n") + "\n").unwrap();
+    let interface = interface_of(env!("CARGO_BIN_EXE_carillon"));
+    fs::write(path, Vec::from_iter(interface).join("\n") + "\n").unwrap();
 }

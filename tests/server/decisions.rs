@@ -61,7 +61,9 @@ fn a_notification_after_a_silence_names_the_silence() {
     let dir = dir_with(&configuration(&hook));
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&json!([alert(&json!({"alertname": "Back"}))]));
-    wait(&server, "filter=alertname%3DBack&outcome=told", |notifications| notifications.get("silenceEnded").is_none());
+    wait(&server, "filter=alertname%3DBack&outcome=notified", |notifications| {
+        notifications.get("silenceEnded").is_none()
+    });
     let silence = json!({
         "matchers": [{"name": "alertname", "value": "Back", "isRegex": false}],
         "startsAt": Utc::now().to_rfc3339(), "endsAt": (Utc::now() + TimeDelta::milliseconds(900)).to_rfc3339(),
@@ -70,8 +72,8 @@ fn a_notification_after_a_silence_names_the_silence() {
     let (_, body) = server.post("/api/v2/silences", &silence).unwrap();
     let id = &serde_json::from_str::<Value>(&body).unwrap()["silenceID"];
     let again =
-        wait(&server, "filter=alertname%3DBack&outcome=told", |notifications| notifications["silenceEnded"] == *id);
-    assert_eq!(again["reason"], "repeat interval elapsed");
+        wait(&server, "filter=alertname%3DBack&outcome=notified", |notifications| notifications["silenceEnded"] == *id);
+    assert_eq!(again["why"], "repeat interval elapsed");
     let page = server.text(&format!("/why/{}", again["alerts"][0]["fingerprint"].as_str().unwrap()));
     assert!(page.contains("has ended"), "{page}");
 }
@@ -84,8 +86,8 @@ fn every_reason_to_notify_or_not_is_recorded() {
 
     // Notified.
     server.post_alerts(&json!([alert(&json!({"alertname": "Plain", "job": "j"}))]));
-    let notifications = wait(&server, "filter=alertname%3DPlain&outcome=told", |_| true);
-    assert_eq!((&notifications["reason"], &notifications["count"]), (&json!("first notification"), &json!(1)));
+    let notifications = wait(&server, "filter=alertname%3DPlain&outcome=notified", |_| true);
+    assert_eq!((&notifications["why"], &notifications["count"]), (&json!("first notification"), &json!(1)));
     assert_eq!(
         (&notifications["receiver"], &notifications["integration"]),
         (&json!("hook"), &json!({"name": "webhook", "index": 0}))
@@ -97,7 +99,7 @@ fn every_reason_to_notify_or_not_is_recorded() {
     let fingerprint = notifications["alerts"][0]["fingerprint"].as_str().unwrap().to_owned();
     // Flushes with nothing due are counted in one record.
     let idle = wait(&server, &format!("fingerprint={fingerprint}&outcome=not_due"), |d| d["count"].as_u64() > Some(2));
-    assert_eq!(idle["reason"], "nothing new");
+    assert_eq!(idle["why"], "nothing new");
     assert!(idle["until"].as_str() > idle["last"].as_str(), "the repeat is due later: {idle}");
     assert_eq!(decisions(&server, &format!("fingerprint={fingerprint}&outcome=not_due")).len(), 1);
 
@@ -111,7 +113,7 @@ fn every_reason_to_notify_or_not_is_recorded() {
     let id = serde_json::from_str::<Value>(&body).unwrap()["silenceID"].clone();
     server.post_alerts(&json!([alert(&json!({"alertname": "Hushed"}))]));
     let quiet = wait(&server, "filter=alertname%3DHushed", |_| true);
-    assert_eq!((&quiet["outcome"], &quiet["reason"]), (&json!("quiet"), &json!("muted")));
+    assert_eq!((&quiet["result"], &quiet["why"]), (&json!("muted"), &json!("muted")));
     assert_eq!(quiet["alerts"][0]["silencedBy"], json!([id]));
     assert_eq!((quiet.get("integration"), &quiet["totals"]["muted"]), (None, &json!(1)));
     // The silence's page shows what it silenced.
@@ -122,7 +124,7 @@ fn every_reason_to_notify_or_not_is_recorded() {
     // Inhibited.
     server.post_alerts(&json!([alert(&json!({"alertname": "HostDown", "kind": "host", "rack": "r1"}))]));
     server.post_alerts(&json!([alert(&json!({"alertname": "VmDown", "kind": "vm", "rack": "r1"}))]));
-    let quiet = wait(&server, "filter=alertname%3DVmDown&outcome=quiet", |_| true);
+    let quiet = wait(&server, "filter=alertname%3DVmDown&outcome=muted", |_| true);
     let by = &quiet["alerts"][0]["inhibitedBy"];
     assert_eq!((&by["labels"]["alertname"], &by["rule"]), (&json!("HostDown"), &json!(0)));
 
@@ -142,7 +144,7 @@ fn every_reason_to_notify_or_not_is_recorded() {
     assert_eq!((&failed["attempt"]["kind"], &failed["alerts"][0]["told"]), (&json!("serverError"), &json!(true)));
     assert!(failed["until"].as_str() >= failed["at"].as_str());
     hook.answer(200);
-    let notifications = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
+    let notifications = wait(&server, "filter=alertname%3DStubborn&outcome=notified", |_| true);
     assert!(notifications["attempt"]["number"].as_u64() > Some(2), "{notifications}");
 
     // The full history is newest first, has no secrets, and survives `kill -9`.
@@ -154,11 +156,11 @@ fn every_reason_to_notify_or_not_is_recorded() {
     crate::support::pass(Duration::from_millis(1_500));
     server.kill();
     let server = Server::start(dir.path(), &[]);
-    let again = wait(&server, "filter=alertname%3DStubborn&outcome=told", |_| true);
+    let again = wait(&server, "filter=alertname%3DStubborn&outcome=notified", |_| true);
     assert_eq!(again["id"], number);
     wait_for("the silence still knows it", LIMIT, || server.text(&page).contains(fact).then_some(()));
     server.post_alerts(&json!([alert(&json!({"alertname": "Later"}))]));
-    let later = wait(&server, "filter=alertname%3DLater&outcome=told", |_| true);
+    let later = wait(&server, "filter=alertname%3DLater&outcome=notified", |_| true);
     assert!(later["id"].as_u64() > number.as_u64());
 }
 
@@ -169,10 +171,11 @@ fn pages_follow_their_cursor_and_bad_parameters_are_refused() {
     let server = Server::start(dir.path(), &[]);
     let alerts: Vec<Value> = (0..7).map(|n| alert(&json!({"alertname": format!("A{n}")}))).collect();
     server.post_alerts(&Value::from(alerts));
-    wait_for("all are told", LIMIT, || (decisions(&server, "outcome=told").len() == 7).then_some(()));
+    wait_for("all are told", LIMIT, || (decisions(&server, "outcome=notified").len() == 7).then_some(()));
     let (mut seen, mut cursor) = (Vec::new(), String::new());
     loop {
-        let page = server.get(&format!("/api/v2/carillon/decisions?outcome=told&limit=3&local=true&cursor={cursor}"));
+        let page =
+            server.get(&format!("/api/v2/carillon/decisions?outcome=notified&limit=3&local=true&cursor={cursor}"));
         let ids = page["decisions"].as_array().unwrap().iter().map(|decision| decision["id"].as_u64().unwrap());
         seen.extend(ids);
         assert_eq!(page["nodes"][0]["state"], "answered");

@@ -120,7 +120,7 @@ fn a_first_node_notifies_and_explains_it() {
         fs::read_to_string(dir.join("received")).ok().filter(|text| text.contains(r#""alertname":"Hello""#))
     });
     let query = localize(block_with("docs/api.md", "decisions"));
-    wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""outcome":"told""#).then_some(()));
+    wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""result":"notified""#).then_some(()));
 
     let Some(prometheus) = crate::support::peer("prometheus") else { return };
     files("docs/getting-started.md")

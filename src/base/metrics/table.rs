@@ -159,7 +159,6 @@ metrics! { |options|
     notifications_forced_total: IntCounter =
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
     alert_posts_failed_total: IntCounterVec = counters(&["code"], "Posts of alerts that did not succeed, by their status.");
-    alert_posts_forbidden_total: IntCounter = counter("Posts of alerts that were turned away for lack of rights.");
     alert_posts_forbidden_timestamp_seconds: IntGauge = gauge("When a post of alerts was last turned away, Unix time.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");
     /// Counts the requests, bodies and connections that the HTTP server refused at a limit, by `limit`.

@@ -101,7 +101,6 @@ impl ViewPublisher {
 
         m.settled.set(i64::from(view.settled));
         m.clock_correction_seconds.set(view.clock_correction().as_seconds_f64());
-        m.clock_correction_milliseconds.set(view.clock_correction().num_milliseconds());
     }
 
     /// Removes the metric series of the members that are in the published view but not in `view`. It must run before
@@ -124,7 +123,6 @@ impl ViewPublisher {
         let _ = m.pings_seconds.remove_label_values(&labels);
         let _ = m.alive_messages_total.remove_label_values(&labels);
         let _ = m.peer_clock_offset_seconds.remove_label_values(&labels);
-        let _ = m.peer_clock_offset_milliseconds.remove_label_values(&labels);
         for protocol in ["udp", "tcp"] {
             let _ = m.peer_reachable.remove_label_values(&[peer, protocol]);
         }
@@ -139,7 +137,6 @@ impl ViewPublisher {
 
             let offset = member.clock_offset.unwrap_or_default();
             m.peer_clock_offset_seconds.with_label_values(&labels).set(offset.as_seconds_f64());
-            m.peer_clock_offset_milliseconds.with_label_values(&labels).set(offset.num_milliseconds());
 
             for (protocol, ok) in [("udp", member.udp), ("tcp", member.tcp)] {
                 m.peer_reachable.with_label_values(&[&member.name, protocol]).set(i64::from(ok == Some(true)));

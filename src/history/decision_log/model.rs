@@ -142,40 +142,34 @@ impl Outcome {
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            Outcome::Notified => "told",
-            Outcome::LoggedOnly => "noted",
-            Outcome::Failed => "failed",
-            Outcome::Muted => "quiet",
-            Outcome::Deferred => "left",
-            Outcome::NotDue => "not_due",
-            Outcome::Stopped => "stopped",
-        }
-    }
-
-    /// Returns the outcome's name in plain words, such as `notified`. [`Outcome::as_str`] returns the name that the
-    /// first release used, such as `told`, which API clients and peers still expect.
-    #[must_use]
-    pub fn plain(self) -> &'static str {
-        match self {
             Outcome::Notified => "notified",
             Outcome::LoggedOnly => "logged_only",
+            Outcome::Failed => "failed",
             Outcome::Muted => "muted",
             Outcome::Deferred => "deferred",
-            other => other.as_str(),
+            Outcome::NotDue => "not_due",
+            Outcome::Stopped => "stopped",
         }
     }
 }
 
 /// The error for a text that names no [`Outcome`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown outcome {0:?}, expected one of told, noted, failed, quiet, left, not_due, stopped")]
+#[error("unknown outcome {0:?}, expected one of notified, logged_only, failed, muted, deferred, not_due, stopped")]
 pub struct UnknownOutcome(String);
 
 impl FromStr for Outcome {
     type Err = UnknownOutcome;
 
     fn from_str(text: &str) -> Result<Self, UnknownOutcome> {
-        let found = Outcome::ALL.into_iter().find(|outcome| [outcome.as_str(), outcome.plain()].contains(&text));
+        let found = match text {
+            // Nodes of 0.8.0 ask their peers with these words.
+            "told" => Some(Outcome::Notified),
+            "noted" => Some(Outcome::LoggedOnly),
+            "quiet" => Some(Outcome::Muted),
+            "left" => Some(Outcome::Deferred),
+            _ => Outcome::ALL.into_iter().find(|outcome| outcome.as_str() == text),
+        };
         found.ok_or_else(|| UnknownOutcome(text.to_owned()))
     }
 }
@@ -244,26 +238,14 @@ impl Why {
             Why::RepeatIntervalElapsed => "repeat interval elapsed",
             Why::Muted => "muted",
             Why::NothingNew => "nothing new",
-            Why::NoLongerDue => "no longer owed",
+            Why::NoLongerDue => "no longer due",
             Why::EarlierPosition => "turn of another node",
             Why::Claimed => "claimed by another node",
-            Why::NotifiedElsewhere => "told by another node",
+            Why::NotifiedElsewhere => "notified by another node",
             Why::BackOff => "back-off",
             Why::ProgramEnds => "program ends",
-            Why::PeersUnreachable => "peers out of sight",
-            Why::NeverDelivered => "never delivered",
-        }
-    }
-
-    /// Returns the reason in plain words, such as `no longer due`. [`Why::as_str`] returns the text that the first
-    /// release used, such as `no longer owed`, which the API keeps.
-    #[must_use]
-    pub fn plain(self) -> &'static str {
-        match self {
-            Why::NoLongerDue => "no longer due",
-            Why::NotifiedElsewhere => "notified by another node",
             Why::PeersUnreachable => "peers unreachable",
-            other => other.as_str(),
+            Why::NeverDelivered => "never delivered",
         }
     }
 }

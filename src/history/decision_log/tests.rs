@@ -116,6 +116,14 @@ fn sent(name: &str) -> Decision {
     }
 }
 
+#[test]
+fn an_outcome_is_parsed_from_its_name_and_from_the_word_that_a_peer_of_0_8_0_sends() {
+    let sent = ["told", "noted", "failed", "quiet", "left", "not_due", "stopped"];
+    for (outcome, word) in Outcome::ALL.into_iter().zip(sent) {
+        assert_eq!((outcome.as_str().parse(), word.parse()), (Ok(outcome), Ok(outcome)));
+    }
+}
+
 /// Returns a line for each decision of `page`: its outcome, its `alertname`, and its count if it was repeated.
 fn names(page: &Page) -> Vec<String> {
     let line = |decision: &Decision| {
@@ -132,12 +140,12 @@ async fn decisions_are_found_newest_first_also_after_a_restart() {
     node.notify("a");
     node.pass(5).await;
     node.notify("b");
-    assert_eq!(node.all().await, ["told b", "told a"]);
+    assert_eq!(node.all().await, ["notified b", "notified a"]);
 
     let node = node.restarted();
     node.notify("c");
     let page = node.reader.local(&Query::default()).await;
-    assert_eq!(names(&page), ["told c", "told b", "told a"]);
+    assert_eq!(names(&page), ["notified c", "notified b", "notified a"]);
     let ids: Vec<u64> = page.decisions.iter().map(|decision| decision.id).collect();
     assert_eq!(ids, [3, 2, 1]);
 
@@ -200,7 +208,7 @@ async fn another_decision_ends_the_count() {
         act(&node, "a");
         node.pass(60).await;
     }
-    assert_eq!(node.all().await, ["not_due a x3", "told a", "not_due a x2"]);
+    assert_eq!(node.all().await, ["not_due a x3", "notified a", "not_due a x2"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -215,22 +223,22 @@ async fn filters_select_by_alert_receiver_outcome_and_time() {
 
     let matchers = |text: &str| vec![parse_matcher(ParseMode::Utf8, text).unwrap()];
     let with = |matcher: &str| Query { matchers: matchers(matcher), ..Query::default() };
-    assert_eq!(node.find(with("alertname=\"a\"")).await, ["not_due a", "told a"]);
-    assert_eq!(node.find(with("alertname=~\"a|c\"")).await, ["not_due c", "told c", "not_due a", "told a"]);
+    assert_eq!(node.find(with("alertname=\"a\"")).await, ["not_due a", "notified a"]);
+    assert_eq!(node.find(with("alertname=~\"a|c\"")).await, ["not_due c", "notified c", "not_due a", "notified a"]);
     assert_eq!(node.find(with("none!=\"\"")).await, [""; 0]);
 
     let fingerprint = Some(labels("b").fingerprint());
-    assert_eq!(node.find(Query { fingerprint, ..Query::default() }).await, ["not_due b", "told b"]);
+    assert_eq!(node.find(Query { fingerprint, ..Query::default() }).await, ["not_due b", "notified b"]);
 
     let outcomes = vec![Outcome::Notified];
-    assert_eq!(node.find(Query { outcomes, ..Query::default() }).await, ["told c", "told b", "told a"]);
+    assert_eq!(node.find(Query { outcomes, ..Query::default() }).await, ["notified c", "notified b", "notified a"]);
 
     let receiver = |text: &str| Query { receiver: Some(Pattern::new(text).unwrap()), ..Query::default() };
     assert_eq!((node.find(receiver("te.m")).await.len(), node.find(receiver("te")).await.len()), (6, 0));
 
     let at = |seconds: i64| Time::from_timestamp(1_800_000_000 + seconds, 0);
     let between = Query { since: at(100), until: at(190), ..Query::default() };
-    assert_eq!(node.find(between).await, ["not_due b", "told b"]);
+    assert_eq!(node.find(between).await, ["not_due b", "notified b"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -267,7 +275,7 @@ async fn pages_have_no_gaps_while_decisions_are_added() {
         }
     }
 
-    let want: Vec<String> = (0..25).rev().map(|number| format!("told g{number}")).collect();
+    let want: Vec<String> = (0..25).rev().map(|number| format!("notified g{number}")).collect();
     assert_eq!(seen, want);
 }
 
@@ -304,7 +312,7 @@ async fn the_log_stays_within_its_size_and_the_oldest_is_removed_first() {
     }
 
     let page = node.reader.local(&Query::default()).await;
-    assert_eq!(names(&page)[0], "told g19999");
+    assert_eq!(names(&page)[0], "notified g19999");
 
     let outcomes = vec![Outcome::Notified];
     let oldest =
@@ -322,7 +330,7 @@ async fn the_log_stays_within_its_age() {
     }
 
     let all = node.all().await;
-    assert_eq!((all.first().unwrap().as_str(), all.last().unwrap().as_str()), ("told h29", "told h14"));
+    assert_eq!((all.first().unwrap().as_str(), all.last().unwrap().as_str()), ("notified h29", "notified h14"));
     assert!(node.files().len() <= 18, "{:?}", node.files());
 }
 
@@ -343,9 +351,11 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
         bytes
     };
 
-    for (index, want) in
-        [(10, ["told c", "told b"]), (third + 10, ["told c", "told a"]), (2 * third + 30, ["told b", "told a"])]
-    {
+    for (index, want) in [
+        (10, ["notified c", "notified b"]),
+        (third + 10, ["notified c", "notified a"]),
+        (2 * third + 30, ["notified b", "notified a"]),
+    ] {
         node.disk.set_file(&name, damaged(index));
         assert_eq!(node.all().await, want, "{index}");
     }
@@ -354,7 +364,7 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
     node.disk.set_file(&name, whole[..whole.len() - 5].to_vec());
     let node = node.restarted();
     node.notify("d");
-    assert_eq!(node.all().await, ["told d", "told b", "told a"]);
+    assert_eq!(node.all().await, ["notified d", "notified b", "notified a"]);
 
     node.disk.set_file(&name, vec![0xCA; 100_000]);
     assert_eq!(node.restarted().all().await, [""; 0]);
@@ -372,8 +382,8 @@ async fn a_failing_disk_only_loses_decisions() {
 
     node.disk.fail(None, 0);
     node.notify("d");
-    assert_eq!(node.all().await, ["told d", "told a"]);
-    assert_eq!(node.restarted().all().await, ["told d", "told a"]);
+    assert_eq!(node.all().await, ["notified d", "notified a"]);
+    assert_eq!(node.restarted().all().await, ["notified d", "notified a"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -437,7 +447,7 @@ async fn answers_of_all_nodes_are_merged_and_missing_ones_reported() {
         }
     }
 
-    let want: Vec<String> = (0..20).rev().map(|number| format!("told g{number}")).collect();
+    let want: Vec<String> = (0..20).rev().map(|number| format!("notified g{number}")).collect();
     assert_eq!(seen, want);
     assert_eq!(names(&reader.local(&Query::default()).await).len(), 7);
 }
@@ -468,7 +478,7 @@ async fn a_query_is_the_same_after_decoding() {
     assert_eq!((&read.matchers, &read.labels, read.since, below), (&query.matchers, &query.labels, query.since, None));
     assert_eq!(peer_query::write_query(&read, "n1"), bytes);
 
-    assert_eq!(names(&node.reader.local(&read).await), ["told a"]);
+    assert_eq!(names(&node.reader.local(&read).await), ["notified a"]);
     assert_eq!(read.words, query.words);
     assert_eq!(node.find(Query { words: vec!["absent".to_owned()], ..read }).await.len(), 0);
 }
@@ -486,14 +496,14 @@ async fn on_a_real_disk_decisions_are_written_in_the_background() {
 
     let reader = Reader::new(decisions.clone(), "n1", None);
     let page = reader.local(&Query { limit: 500, ..Query::default() }).await;
-    assert_eq!((page.decisions.len(), names(&page)[0].as_str()), (500, "told g1999"));
+    assert_eq!((page.decisions.len(), names(&page)[0].as_str()), (500, "notified g1999"));
 
     decisions.close().await;
     assert!(directory.path().join("decisions").is_dir());
 
     let reader = Reader::new(open(), "n1", None);
     let page = reader.local(&Query::default()).await;
-    assert_eq!((page.decisions[0].id, names(&page)[0].as_str()), (2_000, "told g1999"));
+    assert_eq!((page.decisions[0].id, names(&page)[0].as_str()), (2_000, "notified g1999"));
 }
 
 /// Returns a flush at which silences muted `alerts`. Each alert is given as its name, its silences, and whether it

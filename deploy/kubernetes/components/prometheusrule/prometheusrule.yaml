@@ -150,15 +150,12 @@ spec:
             description: They are not notified, and their sender gets no error. The log names the alertname. Fix its rule, or raise --alerts.per-alertname-limit.
             manual: docs/troubleshooting.md#alerts-are-refused
 
-        # Nodes of 0.4.0 have only the second counter.
         - alert: CarillonAlertsTurnedAway
-          expr: |
-            increase(alertmanager_alert_posts_failed_total[10m]) > 0
-              or ignoring (code) increase(alertmanager_alert_posts_forbidden_total[10m]) > 0
+          expr: increase(alertmanager_alert_posts_failed_total[10m]) > 0
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.instance }} turns alerts away"
-            description: "A sender gets status {{ or $labels.code 403 }}, so its alerts may not be notified. The manual says what to do for each status."
+            description: "A sender gets status {{ $labels.code }}, so its alerts may not be notified. The manual says what to do for each status."
             manual: docs/troubleshooting.md#alerts-are-refused
 
         - alert: CarillonAlertMemoryNearlyFull

@@ -259,10 +259,10 @@ async fn every_node_knows_what_all_of_them_decided_and_who_does_not_answer() {
 
     let page = world.node(2).reader.everywhere(&Query::default()).await;
     let lines = decided(&page);
-    assert_eq!(lines.iter().filter(|line| line.contains("told: first notification")).count(), 1, "{lines:?}");
+    assert_eq!(lines.iter().filter(|line| line.contains("notified: first notification")).count(), 1, "{lines:?}");
     for node in ["n1", "n2"] {
-        for why in ["turn of another node", "told by another node"] {
-            assert!(lines.contains(&format!("{node} left: {why}")), "{node} {why}: {lines:?}");
+        for why in ["turn of another node", "notified by another node"] {
+            assert!(lines.contains(&format!("{node} deferred: {why}")), "{node} {why}: {lines:?}");
         }
     }
 

@@ -38,13 +38,7 @@ struct DecisionView<'a> {
     at: ApiTime,
     last: ApiTime,
     count: u64,
-    outcome: &'a str,
-    reason: &'a str,
-    /// The decision's outcome in plain words, such as `notified`. The key `outcome` keeps the first release's name for
-    /// it, such as `told`.
     result: &'a str,
-    /// The decision's reason in plain words, such as `no longer due`. The key `reason` keeps the first release's text
-    /// for it, such as `no longer owed`.
     why: &'a str,
     receiver: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -183,10 +177,8 @@ impl<'a> DecisionView<'a> {
             at: ApiTime(decision.at),
             last: ApiTime(decision.last),
             count: decision.count,
-            outcome: decision.outcome.as_str(),
-            reason: decision.why.as_str(),
-            result: decision.outcome.plain(),
-            why: decision.why.plain(),
+            result: decision.outcome.as_str(),
+            why: decision.why.as_str(),
             receiver: &decision.receiver,
             integration: integration.as_ref().map(|slot| IntegrationView { name: &slot.kind, index: slot.index }),
             group: GroupView { key: &group.key, labels: &group.labels, route: &group.route },

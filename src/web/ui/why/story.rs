@@ -250,7 +250,7 @@ fn reason(cx: &Context<'_>, notified: &Notified) -> Option<Html> {
     let reason = match &notified.silence_ended {
         Some(id) => html!("the silence {} has ended", silence(cx, id)),
         None if notified.why == Why::NotifiedElsewhere => return None,
-        None => Html::of(notified.why.plain()),
+        None => Html::of(notified.why.as_str()),
     };
 
     match notified.firing.len() + notified.resolved.len() - 1 {
