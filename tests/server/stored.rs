@@ -1,18 +1,4 @@
-//! What earlier releases stored opens whole. Each directory in `tests/stored` was left by a server that was killed after
-//! it had notified of an alert that fires and of one that was over by then, while its receiver refused a third one, and
-//! somebody had made a silence. `format-1` is of the first release; `missed` also has notes on what could not be delivered;
-//! `format-2` also has the zones of its alerts' times; `format-3` is of a cluster's node, with its peer's address.
-//! In `format-4` the silence names who extended it. `format-1-88cf9f5` and those from `format-5` on also have their decision logs.
-//! In `format-6` the alerts are in the journal, and there are no notes.
-//!
-//! `tests/stored/record-directory` made `format-6-36bad68` and the later ones. They also have their snapshot files, and
-//! an alert that `max_alerts` cut. From `format-7` on the decision log says so, and the marker is the first record of
-//! `nflog`.
-//!
-//! `alarms-0c946763` has open `NotificationUndelivered` alerts, which `tests/simulation/stories/fallback/recorded.rs` reads.
-//!
-//! `shadow-1` is of another kind: the firings that a shadow of 0.4.0 recorded in `tests/ordinary`. `shadow-2` has each
-//! kind of line, from a shadow whose file lacked a route and had a broken template.
+//! What earlier releases stored opens whole. tests/stored/README.md describes the recorded directories.
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -30,12 +16,13 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 5] = [
+const SCRIPTED: [(&str, i64); 6] = [
     ("format-6-36bad68", 1_798_728_554),
     ("format-7", 1_798_728_554),
     ("format-7-b6f6bc94", 1_798_807_708),
     ("format-7-733f1b0f", 1_798_870_872),
     ("format-7-0c946763", 1_798_997_382),
+    ("format-7-271f3b4b", 1_799_124_574),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -154,6 +141,7 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
         ("format-7-b6f6bc94", Some("Surplus")),
         ("format-7-733f1b0f", Some("Surplus")),
         ("format-7-0c946763", Some("Surplus")),
+        ("format-7-271f3b4b", Some("Surplus")),
     ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
@@ -175,10 +163,10 @@ fn recorded_decisions_are_counted() {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2027-01-04T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-06T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
-        let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=told"));
+        let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=notified"));
         assert_eq!(decisions.to_string().contains("endsAt"), recorded != "format-1-88cf9f5", "{decisions}");
     }
 }
