@@ -1,3 +1,5 @@
+"""Cluster addresses may be in brackets, as the Prometheus operator writes them. Two nodes meet by IPv6, and notify a
+receiver with an IPv6 address once."""
 from lib import *
 
 alone()

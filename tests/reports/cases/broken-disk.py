@@ -1,3 +1,5 @@
+"""The data directory is full, read-only or another user's. Alerts are still notified, and a metric says that nothing
+is stored."""
 from lib import *
 
 os.chmod(ROOT, 0o755)

@@ -1,3 +1,5 @@
+"""The data directory's file system is frozen for ten seconds. Posts and probes are answered meanwhile, and each group
+is notified once."""
 from lib import *
 
 where = tempfile.mkdtemp(dir=ROOT)

@@ -1,3 +1,5 @@
+"""A regular expression of 260,000 letters in a silence costs CPU time in proportion to its length, and little at a
+start. A filter of 10 kB costs little too."""
 from lib import *
 
 alone()

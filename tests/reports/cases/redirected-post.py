@@ -1,3 +1,4 @@
+"""A webhook answers with each kind of redirect. The message reaches the new address with its body, or counts as failed."""
 from lib import *
 
 for code in (301, 302, 303, 307, 308):

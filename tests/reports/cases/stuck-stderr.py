@@ -1,3 +1,5 @@
+"""Nobody reads the server's standard error, and a failing receiver fills that pipe. Requests are still answered, and
+the working receiver is notified."""
 import fcntl
 from lib import *
 
