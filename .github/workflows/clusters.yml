@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [chaos, mixed]
+        suite: [chaos, mixed, networks, proxies, neighbours]
     runs-on: ubuntu-latest
     # They make namespaces, TUN devices and file systems.
     container:
