@@ -45,9 +45,9 @@ tests:
       - {series: 'alertmanager_alert_posts_failed_total{code="403"}', values: 0x9 10 20x88 30+10x59 620x90}
     promql_expr_test:
       - {eval_time: 10m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
-      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[28m])'}
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[78m])'}
       - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
-      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[21m])'}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonAlertsTurnedAway", alertstate="firing"}[70m])'}
 
   - name: CarillonNotificationsDegraded
     input_series:
