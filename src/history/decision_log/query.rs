@@ -28,8 +28,7 @@ pub struct Query {
     /// a large group, so a decision about such a group is also selected unless the group's labels rule out a match.
     pub matchers: Vec<Matcher>,
     /// Lower-case search words. A decision is selected only if one alert has them all in its label names or values, and
-    /// also satisfies `matchers`. Peers that run the first release ignore the words, so check their results with
-    /// [`Query::matches`].
+    /// also satisfies `matchers`.
     pub words: Vec<String>,
     pub fingerprint: Option<Fingerprint>,
     /// When the query asks for one alert by fingerprint, that alert's labels. The log lists only some alerts of a large

@@ -50,7 +50,6 @@ struct ReachabilityMessage {
     #[prost(fixed64, optional, tag = "2")]
     config_hash: Option<u64>,
     /// The hash of the node's configuration by content, as opposed to `config_hash`, which hashes the file's text.
-    /// Older releases send only `config_hash`.
     #[prost(fixed64, optional, tag = "3")]
     content_hash: Option<u64>,
 }
@@ -67,8 +66,7 @@ struct SeenMessage {
     udp: Option<bool>,
     #[prost(bool, optional, tag = "4")]
     tcp: Option<bool>,
-    /// The latest round-trip time over UDP. It is absent if it was not measured yet, or if an earlier release sent the
-    /// message.
+    /// The latest round-trip time over UDP. It is absent if it was not measured yet.
     #[prost(uint64, optional, tag = "5")]
     udp_microseconds: Option<u64>,
     #[prost(uint64, optional, tag = "6")]

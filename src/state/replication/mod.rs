@@ -94,7 +94,8 @@ impl ConfigHashes {
         self.destinations.load().as_ref().and_then(|hash| hash(labels))
     }
 
-    /// Returns the hash of the configuration file's bytes. Release 0.2.0 knows only this hash.
+    /// Returns the hash of the configuration file's bytes. It is still sent, because a node of 0.8.0 takes a missing
+    /// one for an equal configuration.
     pub fn text(&self) -> u64 {
         self.text.load(Ordering::Relaxed)
     }

@@ -274,8 +274,8 @@ impl Service {
         }
     }
 
-    /// Records and logs a forbidden post of alerts. Its sender loses all its alerts, and otherwise only the sender's own
-    /// log would say so.
+    /// Records and logs a forbidden post of alerts. Its sender loses all its alerts, and otherwise only the sender's
+    /// own log would say so.
     fn note_turned_away(&self, reason: &str) {
         self.metrics.alert_posts_forbidden_timestamp_seconds.set(self.clock.now().timestamp());
         if self.is_warning_due(("turned away", true)) {

@@ -49,8 +49,8 @@ fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
 #[tokio::test(start_paused = true)]
 async fn a_node_of_the_previous_release_joins_shares_its_state_and_is_not_repeated() {
     let recording = RELEASE_0_8_0;
-    // The recorded node addresses its peer by name. Its alerts carry the hash of its configuration, and only a node with
-    // the same one takes them.
+    // The recorded node addresses its peer by name. Its alerts carry the hash of its configuration, and only a node
+    // with the same one takes them.
     let world = World::named(["b", "c", "d"], recording.config, [recording.time() - START; 3]).await;
     let old = world.net.host(ip(9));
     let to = SocketAddr::new(ip(0), PORT);
