@@ -5,7 +5,7 @@ import time
 from lib import Hook, Server, alert, check, ctl, done, webhook
 
 hook = Hook()
-server = Server(webhook(hook, route="  group_by: [alertname]"))
+server = Server(webhook(hook, route="  group_by: [alertname]"), "--no-silences.send-resolved")
 server.send(alert("Down", ends=600))
 assert hook.wait(1)
 assert ctl("silence", "add", "Down", "-a", "somebody", "-c", "repair", url=server.url).returncode == 0
