@@ -271,8 +271,10 @@ impl<'s> Tally<'s> {
         let mut tally = Tally { matching: Vec::new(), by_line: vec![0; compiled.len()] };
         let lines = || compiled.iter().enumerate().filter_map(|(index, matcher)| Some((index, matcher.as_ref()?)));
         let is_on = |index: usize| on.get(index) == Some(&true);
+        let chosen: Vec<Matcher> =
+            lines().filter(|(index, _)| is_on(*index)).map(|(_, matcher)| matcher.clone()).collect();
 
-        for alert in &snapshot.alerts {
+        for alert in snapshot.alerts.iter().filter(|alert| !silence::spares(&chosen, alert.labels())) {
             let mut failing = None;
             let mut failures = 0;
             for (index, matcher) in lines().filter(|(index, _)| is_on(*index)) {

@@ -224,6 +224,18 @@ async fn a_group_that_is_gone_does_not_fall_back_to_the_lists_filter() {
 }
 
 #[tokio::test]
+async fn the_preview_of_a_negative_silence_does_not_count_the_fallback() {
+    let browser = Browser::new();
+    let alarm = [("alertname", "NotificationUndelivered"), ("receiver", "pager"), ("undelivered_id", "1")];
+    browser.post_labels(&[&alarm]).await;
+
+    for (matcher, counts_it) in [("n=env&o=!%3D&v=prod", false), ("n=receiver&o=%3D&v=pager", true)] {
+        let preview = browser.page(&format!("/ui/preview?on=0&{matcher}")).await;
+        assert_eq!(preview.contains("Silences 1 alert now"), counts_it, "{preview}");
+    }
+}
+
+#[tokio::test]
 async fn the_preview_says_what_is_wrong_with_a_pattern() {
     let preview = Browser::new().page("/ui/preview?on=0&n=pod&o=%3D~&v=(a").await;
     assert!(preview.contains("pod: Pattern not finished: a ) is missing"), "{preview}");
