@@ -291,7 +291,7 @@ impl Entry {
     }
 
     /// Whether the alert was loaded from disk, has not been confirmed since, and may have been resolved while the node
-    /// was down. A one-time event (see [`Alert::is_event`]) is trusted until its end.
+    /// was down, so that it is evicted first. A one-time event (see [`Alert::is_event`]) is kept until its end.
     #[must_use]
     pub fn may_be_stale(&self, now: Time) -> bool {
         if self.source() != Source::Disk {
