@@ -48,7 +48,6 @@ fn notification() -> Notification {
         ],
         fingerprints: Vec::new(),
         known: Vec::new(),
-        has_unlisted_firing: false,
         reason: Reason::NewAlertsAdded,
         now: time("2024-05-06T09:00:00Z"),
         external_url: "http://am".into(),

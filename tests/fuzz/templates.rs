@@ -587,7 +587,6 @@ pub fn notification() -> Notification {
         ],
         fingerprints: Vec::new(),
         known: Vec::new(),
-        has_unlisted_firing: false,
         reason: Reason::NewAlertsAdded,
         now: time("2024-05-06T08:00:00Z"),
         external_url: Arc::from("http://am.example.org"),

@@ -80,7 +80,6 @@ fn notification(reason: Reason, alerts: Vec<Alert>) -> Notification {
         alerts,
         fingerprints: Vec::new(),
         known: Vec::new(),
-        has_unlisted_firing: false,
         reason,
         now: time(START),
         external_url: "http://am".into(),

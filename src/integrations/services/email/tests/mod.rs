@@ -81,7 +81,6 @@ fn notification(job: &str) -> Notification {
         alerts: vec![alert],
         fingerprints: Vec::new(),
         known: Vec::new(),
-        has_unlisted_firing: false,
         reason: Reason::FirstNotification,
         now: moment(),
         external_url: "http://am.example.org".into(),
