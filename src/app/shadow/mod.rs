@@ -36,7 +36,7 @@ use crate::{
     base::{storage::DryRunDisk, tasks::lasting},
     config::{Loaded, server_flags::Options},
     history::{decision_log::DecisionsConfig, shadow::ShadowLog},
-    net::web_file::{TlsSettings, WebFile},
+    net::web_file::WebFile,
 };
 
 /// The subfolder of `--storage.path` for all data of a shadow node (`--shadow.of`), which sends nothing. A real node
@@ -146,7 +146,5 @@ fn may_be_outage(error: &ShadowError, path: &Path, url: &str) -> bool {
 
 fn asks_for_login(options: &Options) -> bool {
     let Some(path) = &options.web.config_file else { return false };
-    let Ok(settings) = WebFile::new(path.clone()).current() else { return false };
-
-    !settings.users.is_empty() || settings.tls.as_ref().is_some_and(TlsSettings::demands_certificate)
+    WebFile::new(path.clone()).current().is_ok_and(|settings| settings.asks_for_login())
 }

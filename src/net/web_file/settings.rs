@@ -129,7 +129,7 @@ struct RateSection {
 impl Settings {
     /// Whether clients need a password or a certificate.
     pub fn asks_for_login(&self) -> bool {
-        !self.users.is_empty() || self.tls.as_ref().is_some_and(|tls| tls.client_ca.is_some())
+        !self.users.is_empty() || self.tls.as_ref().is_some_and(TlsSettings::demands_certificate)
     }
 
     /// Parses `text`, the content of the file at `path`. Files that it names are not read.
