@@ -127,6 +127,14 @@ impl Dialer {
         let failing =
             self.targets.iter().filter(|(_, target)| target.reason == Reason::Configured && target.failures > 0);
         let memberless = |address: SocketAddr| {
+            // A node that came back under a new name and failed again is a member, although its old name has left.
+            let is_down_there = |peer: &Peer| {
+                matches!(peer.status(), Status::Down(_)) && addresses.of(&peer.identity).contains(&address)
+            };
+            if peers.iter().any(is_down_there) {
+                return None;
+            }
+
             let left = match addresses.peer_at(address, peers) {
                 Some(peer) => {
                     let Status::Left(at) = peer.status() else { return None };

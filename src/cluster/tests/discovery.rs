@@ -174,6 +174,23 @@ fn the_address_of_a_peer_that_left_is_memberless_while_it_is_configured() {
 }
 
 #[test]
+fn a_peer_that_fails_again_under_a_new_name_counts_once() {
+    with_seeds(0..3, |mut lab| async move {
+        let a = lab.start("a", 1, &["10.0.0.2:9094"]).await;
+        for name in ["b", "c"] {
+            let peer = lab.start(name, 2, &["10.0.0.1:9094"]).await;
+            until("it has joined", 60 * SECOND, || all_see(&[&a, &peer])).await;
+            lab.kill(peer);
+            tokio::time::sleep(60 * SECOND).await;
+        }
+
+        let view = a.cluster.view();
+        assert_eq!(Vec::from_iter(view.members.iter().map(|member| member.name.as_str())), ["a", "c"]);
+        assert!(view.memberless.is_empty(), "{:?}", view.memberless);
+    });
+}
+
+#[test]
 fn a_shortened_lookup_interval_is_not_mistaken_for_a_pause() {
     // Names are resolved every 15 s, and every second after a peer has gone.
     for quiet_seconds in [20, 25, 30] {
