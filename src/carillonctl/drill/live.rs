@@ -59,7 +59,7 @@ impl Live {
                 length(until.saturating_sub(now))
             ),
             Phase::Ending => format!(
-                "No more alerts begin. The last ends and any duplicates need about {}.",
+                "No new alerts are posted. Waiting about {} for resolved notifications and duplicates.",
                 length(record.timers.firing + record.allowed(State::Resolved))
             ),
             Phase::Stopped => format!(

@@ -13,7 +13,7 @@ use crate::{
 /// The flags of `report` and `replay`.
 #[derive(Debug, clap::Args)]
 pub struct PeriodArgs {
-    /// The start: so long ago, or a time such as 2026-01-02T03:04:05Z. By default a week before the end.
+    /// The start: a duration such as 2h, or a time such as 2026-01-02T03:04:05Z. By default a week before the end.
     #[arg(long, value_name = "WHEN")]
     pub since: Option<String>,
     /// The end, in the same forms. By default now.

@@ -41,7 +41,7 @@ pub struct WhyArgs {
     /// The zone of times, such as Europe/Berlin. By default this machine's.
     #[arg(long = "time-zone", value_name = "ZONE")]
     zone: Option<String>,
-    /// Show all events from this moment on: so long ago, or a time such as 2026-01-02T03:04:05Z.
+    /// Show all events from this moment on: a duration such as 2h, or a time such as 2026-01-02T03:04:05Z.
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
     /// A fingerprint, or name=value, name!=value, name=~regex or name!~regex; the first may be an alertname instead.

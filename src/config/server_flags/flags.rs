@@ -78,7 +78,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "alerts.max-memory",
         Text,
         "",
-        "Memory for alerts and their groups, such as 512MB; beyond it the alertname that takes the most gives way. By default a quarter of the cgroup's limit or of the machine; 0: no limit.",
+        "Memory for alerts and their groups, such as 512MB; above it, alerts of the alertname that uses the most memory are dropped. By default a quarter of the cgroup's limit or of the machine; 0: no limit.",
     ),
     flag("dispatch.maintenance-interval", Duration, "30s", "Time between releases of unused dispatcher memory."),
     flag(
@@ -165,7 +165,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "cluster.peer-timeout",
         Duration,
         "15s",
-        "Wait for a peer that cannot deliver, and for each earlier position (at most 2s for a Carillon node).",
+        "Time to wait before notifying, for each peer ahead of this one (at most 2s for a Carillon peer), and for a peer that cannot deliver.",
     ),
     flag("cluster.peers-resolve-timeout", Duration, "15s", "Limit of the time to look up peers."),
     flag("cluster.gossip-interval", Duration, "200ms", "Time between gossip messages."),
