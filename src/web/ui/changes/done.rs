@@ -235,12 +235,12 @@ fn later_ones(cx: &Context<'_>, silence: &Silence, alerts: &[&ShownAlert]) -> Ht
         return html!("Later ones like them are covered too.");
     }
     if !(1..=AT_ONCE_MAX).contains(&alerts.len()) {
-        return html!("Later alerts still notify.");
+        return html!("New alerts still notify.");
     }
 
     let to = cx.request.to("silences/acknowledge").with("later", "1");
     let to = alerts.iter().fold(to, |to, alert| to.with("from", &alert.entry.fingerprint().to_string()));
-    html!("Later alerts still notify, unless you add <a href=\"{}\">later ones like them</a>.", to.build())
+    html!("New alerts still notify. <a href=\"{}\">Acknowledge similar ones too</a>", to.build())
 }
 
 fn expired(cx: &Context<'_>, dispatcher: &Dispatcher, all: &[Arc<Silence>]) -> Html {

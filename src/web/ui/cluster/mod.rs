@@ -393,7 +393,7 @@ fn sync_state(member: &MemberStatus) -> String {
     let confirms = member.program == Program::Carillon && member.last_exchange.is_some();
 
     match (member.state, waits) {
-        ("alive", 0) if confirms => "no change of this node waits for it".to_owned(),
+        ("alive", 0) if confirms => "yes".to_owned(),
         ("down", _) | (_, 0) => "not known".to_owned(),
         _ => format!("{} not acknowledged yet", count(waits, "change", "changes")),
     }

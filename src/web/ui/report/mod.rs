@@ -311,7 +311,7 @@ fn figures(
         figure(
             |row| row.flapping,
             format!(
-                "flapping {}; {} over within 10 min",
+                "flapping {}; {} resolved within 10 min",
                 noun(total.flapping, "alert"),
                 count(total.short_firings, "firing", "firings")
             ),

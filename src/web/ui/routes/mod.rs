@@ -316,7 +316,7 @@ impl Tree<'_> {
         }
 
         if route.continue_ {
-            facts.push(html!("goes on to the next"));
+            facts.push(html!("<code>continue: true</code>"));
         }
         let alerts = self.counts.get(index).copied().unwrap_or_default();
         if alerts > 0 {

@@ -147,17 +147,17 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
 /// Describes whether the running configuration is that of the file, and when it was loaded.
 fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
-    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| html!(" {}", time.clock(at))).unwrap_or_default();
+    let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| time.clock(at));
 
     if metrics.config_last_reload_successful.get() == 1 {
         let is_whole = metrics.config_ignored_parts.get() == 0;
         let state = if is_whole { tag("good", "ok", "loaded") } else { tag("crit", "fail", "loaded only in part") };
-        html!("{}{}", state, loaded)
+        html!("{}{}", state, loaded.map(|at| html!(" {}", at)))
     } else {
         html!(
-            "{} the last reload failed; what was loaded{} goes on. The log says why.",
-            tag("crit", "fail", "not as in the file"),
-            loaded
+            "{} The configuration{} is still in use. The log says why the reload failed.",
+            tag("crit", "fail", "reload failed"),
+            loaded.map(|at| html!(" of {}", at))
         )
     }
 }
@@ -252,7 +252,7 @@ fn limits(metrics: &Metrics) -> Html {
     }
 
     if reached.is_empty() {
-        return html!("none for requests, alerts or groups reached since the start");
+        return html!("none reached since the start");
     }
     html!("{} {}", tag("warn", "warn", "reached since the start"), join(reached, ", "))
 }

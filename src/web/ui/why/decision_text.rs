@@ -250,8 +250,14 @@ fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Ht
     let holder = decision.claim.as_ref().map(|claim| node_name(&cluster, &claim.holder));
     let holder = holder.unwrap_or_else(|| html!("another node"));
 
-    if let Some(claim) = decision.claim.as_ref().filter(|claim| claim.phase != Phase::Notified) {
-        small.push(html!("it is {}", Shown(claim.phase.as_str())));
+    let doing = decision.claim.as_ref().and_then(|claim| match claim.phase {
+        Phase::Asking => Some("is about to send"),
+        Phase::Sending => Some("is sending"),
+        Phase::Failing => Some("has failed to send"),
+        Phase::Notified => None,
+    });
+    if decision.why != Why::Claimed {
+        small.extend(doing.map(|doing| html!("{} {}", holder, doing)));
     }
     if !decision.order.is_empty() {
         let names: Vec<Html> = decision.order.iter().map(|name| node_name(&cluster, name)).collect();
@@ -265,7 +271,11 @@ fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Ht
 
     match decision.why {
         Why::NotifiedElsewhere => (Icon("ok", "dim"), html!("Did not send to {}: sent by {}", to, holder)),
-        Why::Claimed => (Icon("wait", "info"), html!("<b>Left to {}</b>, which is sending to {}", holder, to)),
+        Why::Claimed => {
+            let node = node_name(&cluster, &decision.node);
+            let doing = doing.unwrap_or("is sending");
+            (Icon("wait", "info"), html!("<b>{} left it to {}</b>, which {} to {}", node, holder, doing, to))
+        }
         Why::EarlierPosition => (Icon("wait", "info"), html!("Waits for its turn to notify {}", to)),
         Why::Muted => (Icon("wait", "info"), html!("Retries to {} are paused: what was due is muted", to)),
         Why::BackOff => (Icon("wait", "warn"), html!("Waits for the back-off or rate limit of {}", to)),
