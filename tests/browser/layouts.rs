@@ -103,6 +103,33 @@ fn check_ungrouped(sample: &Sample) {
 }
 
 #[test]
+fn long_labels_leave_room_for_the_summary() {
+    let Some(driver) = Driver::shared() else { return };
+    let dir = dir_with("{route: {receiver: r, group_by: [alertname, cluster]}, receivers: [{name: r}]}");
+    let server = Server::start(dir.path(), &[]);
+    let labels = [
+        ("alertname", "StorageHostDown"),
+        ("cluster", "7c3f1a52-9b0e-11ee-8d41-3cecef4a91d2"),
+        ("instance", "storage-manager-01.dc1.example.org:9283"),
+        ("check", "STORAGE_HOST_DOWN"),
+        ("oid", "1.3.6.1.4.1.50495.1.2.1.4.8"),
+        ("type", "storage_default"),
+    ];
+    let texts = [
+        ("summary", "A storage host is offline on cluster 7c3f1a52-9b0e-11ee-8d41-3cecef4a91d2"),
+        ("description", "Down: storage-03, with disk 12"),
+    ];
+    let other = crate::alert(&[("alertname", "SlowProbe"), ("instance", "web-1")], &[], 5);
+    server.post_alerts(&json!([crate::alert(&labels, &texts, 5), other]));
+
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts", server.address));
+    window.see_text(".one .x", "A storage host is offline");
+    let cut = "all('.one .x').filter(text => text.scrollHeight > text.clientHeight + 2).map(text => text.textContent)";
+    assert_eq!(eval(&window, cut), json!([]));
+}
+
+#[test]
 fn an_old_date_and_a_button_of_two_lines_stay_in_their_places() {
     let Some(driver) = Driver::shared() else { return };
     let hook = Hook::start();
