@@ -119,6 +119,13 @@ fn an_alert_that_fires_again_is_not_shown_as_notified() {
 }
 
 #[test]
+fn an_alert_whose_group_still_waits_has_fired_once() {
+    let dir = dir_with("{route: {receiver: r, group_wait: 1h}, receivers: [{name: r}]}");
+    let server = Server::start(dir.path(), &[]);
+    see(&server, &format!("/why/{}", fire(&server)), "Fired once since");
+}
+
+#[test]
 fn the_end_of_a_silence_notifies_as_predicted() {
     let (pager, mail) = (Hook::start(), Hook::start());
     let dir = dir_with(&config(&pager, &mail));

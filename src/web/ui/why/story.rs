@@ -271,8 +271,10 @@ impl Picture {
             .iter()
             .flat_map(|timeline| &timeline.firings)
             .map(|firing| (firing.start, firing.end.unwrap_or(firing.last_seen)));
-        let is_over = |(_, end): &(Time, Time)| {
-            now - *end < RECENT && firing_since.is_none_or(|since| end.timestamp() <= since.timestamp())
+        let is_over = |(start, end): &(Time, Time)| {
+            // The decision log has whole seconds.
+            let precedes = |since: Time| start.timestamp() < since.timestamp() && end.timestamp() <= since.timestamp();
+            now - *end < RECENT && firing_since.is_none_or(precedes)
         };
         let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
 
