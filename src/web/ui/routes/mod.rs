@@ -1,6 +1,8 @@
 //! The Routes page: the routing tree with the path of given labels, the inhibition rules with their counts, and the
 //! time intervals of this week.
 
+mod typed_labels;
+
 use std::{collections::BTreeSet, sync::Arc};
 
 use askama::Template;
@@ -9,11 +11,12 @@ use http::StatusCode;
 
 use super::{
     context::Context,
-    html::{self, Html, Icon, Shown, bdi, count, html, join, matcher},
+    html::{self, Html, Icon, Shown, bdi, count, html, join, label, matcher},
     layout::{Layout, Tab},
     request::PageRequest,
     response::render,
     shared::{
+        forecast::is_muted,
         paging::{Find, ITEMS_MAX, Paging},
         receivers::integration_name,
         waits::next_change,
@@ -24,7 +27,6 @@ use crate::{
     alert::{Labels, matcher::Matcher, timeinterval::TimeInterval},
     base::clock::{Time, delta},
     config::{Config, Route},
-    go::text::unquote,
     pipeline::dispatch::Dispatcher,
     web::api::Answer,
 };
@@ -38,6 +40,8 @@ struct RoutesPage {
     layout: Layout,
     failed_reload: Option<Html>,
     labels: String,
+    /// The labels that were read from the text `labels`.
+    understood: Html,
     error: Option<String>,
     tree: Html,
     listed: Listed,
@@ -88,6 +92,8 @@ impl Listed {
 /// A route that the entered labels match, with its receiver and its settings.
 struct End {
     receiver: Html,
+    /// Whether a time interval mutes the route now.
+    is_muted: bool,
     facts: Vec<(&'static str, Html)>,
 }
 
@@ -136,7 +142,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let config = cx.config;
     let text = request.query.text("labels").unwrap_or_default().trim().to_owned();
-    let (labels, error) = match read_labels(&text) {
+    let (labels, error) = match typed_labels::read(&text, cx.mode) {
         Ok(_) if text.is_empty() => (None, None),
         Ok(labels) => (Some(labels), None),
         Err(error) => (None, Some(error)),
@@ -181,6 +187,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         layout: cx.layout(Tab::Routes, "Routes"),
         failed_reload: cx.failed_reload_note(),
         labels: text,
+        understood: join(labels.iter().flat_map(Labels::iter).map(|(name, value)| Html::of(label(name, value))), " "),
         error,
         tree: out,
         listed,
@@ -198,63 +205,6 @@ fn side(matchers: &[Matcher]) -> Html {
         return html!("any alert");
     }
     join(matchers.iter().map(matcher), " ")
-}
-
-/// Parses labels such as `team=web service="a b"`, with or without commas and braces. The error is a message for the
-/// user.
-pub fn read_labels(text: &str) -> Result<Labels, String> {
-    let mut pairs: Vec<(String, String)> = Vec::new();
-    let mut rest = text.trim().trim_start_matches('{').trim_end_matches('}').trim();
-    while !rest.is_empty() {
-        let (name, after) = word(rest, &['=', ' ', ','])?;
-        let after = after
-            .trim_start()
-            .strip_prefix('=')
-            .ok_or_else(|| format!("{name:?} has no value: labels are written name=value."))?;
-        let (value, after) = word(after.trim_start(), &[' ', ','])?;
-
-        if name.is_empty() {
-            return Err("A value has no name: labels are written name=value.".to_owned());
-        }
-        if !value.is_empty() {
-            pairs.push((name, value));
-        }
-        rest = after.trim_start_matches([' ', ',', '\t', '\n', '\r']);
-    }
-    Ok(Labels::from_pairs(pairs))
-}
-
-/// Splits the first word off `text`. The word is a quoted string, or else runs up to the first character in `ends`.
-fn word<'t>(text: &'t str, ends: &[char]) -> Result<(String, &'t str), String> {
-    if let Some(read) = quoted(text)? {
-        return Ok(read);
-    }
-
-    let (word, after) = text.split_at(text.find(ends).unwrap_or(text.len()));
-    Ok((word.to_owned(), after))
-}
-
-/// Splits a leading double-quoted string off `text`, and unquotes it. Returns `None` if `text` does not begin with a
-/// quotation mark.
-fn quoted(text: &str) -> Result<Option<(String, &str)>, String> {
-    if !text.starts_with('"') {
-        return Ok(None);
-    }
-
-    let mut escaped = false;
-    for (at, c) in text.char_indices().skip(1) {
-        match c {
-            _ if escaped => escaped = false,
-            '\\' => escaped = true,
-            '"' => {
-                let (literal, after) = text.split_at(at + 1);
-                let value = unquote(literal).map_err(|_| format!("{literal} cannot be read."))?;
-                return Ok(Some((value, after)));
-            }
-            _ => {}
-        }
-    }
-    Err("A quotation mark is not closed.".to_owned())
 }
 
 impl Tree<'_> {
@@ -390,7 +340,7 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
         ));
     }
 
-    End { receiver: bdi(&route.receiver), facts }
+    End { receiver: bdi(&route.receiver), is_muted: is_muted(cx.config, route, cx.request.time.now), facts }
 }
 
 /// Builds the calendar of `interval` for this week, from Monday on and in the user's time zone.
@@ -484,19 +434,6 @@ fn spans(holds: &dyn Fn(i64) -> bool) -> Vec<(i64, i64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn labels_are_read_with_and_without_quotation_marks() {
-        let read = |text: &str| {
-            read_labels(text).map(|labels| labels.iter().map(|(n, v)| format!("{n}={v}")).collect::<Vec<_>>().join(";"))
-        };
-        assert_eq!(read("team=web service=\"a b\",x=\"\\\"\""), Ok("service=a b;team=web;x=\"".to_owned()));
-        assert_eq!(read("{a=\"1\", \"b c\"=2}"), Ok("a=1;b c=2".to_owned()));
-        assert_eq!(read(""), Ok(String::new()));
-        for bad in ["team", "team web", "=x", "a=\"b", "a=\"\\q\""] {
-            assert!(read(bad).is_err(), "{bad}");
-        }
-    }
 
     #[test]
     fn spans_of_a_day_are_found_to_the_minute() {

@@ -121,3 +121,27 @@ receivers:
         assert!(page.contains("slack") && !page.contains("slack[0]"), "{path}: {page}");
     }
 }
+
+#[tokio::test]
+async fn routes_show_the_labels_that_they_have_read_and_a_route_that_is_muted_now() {
+    let browser = Browser::new();
+    let headline = async |labels: &str| {
+        let page = browser.page(&format!("/routes?labels={}", escaped(labels))).await;
+        list::texts(&page.replace("<br>", " "), "note", "</p>")
+    };
+
+    assert_eq!(headline("Down{team='web'}").await, ["Goes to team-web. Read as alertname=Down team=web"]);
+    assert_eq!(headline("team=night").await, ["Goes to default (muted by time now). Read as team=night"]);
+    assert_eq!(headline("team=~web").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn the_link_to_the_tree_keeps_any_labels() {
+    let labels = [("alertname", "A"), ("team", "web"), ("a b", "“x”\t'y' {z}, c=\"\\\n")];
+    let browser = Browser::new();
+    browser.post_labels(&[&labels]).await;
+
+    let why = browser.page(&format!("/why/{}", Labels::from_pairs(labels).fingerprint())).await;
+    let tree = links(&why).into_iter().find(|link| link.contains("routes?labels=")).unwrap();
+    assert!(browser.page(&resolved("/why/x", &tree)).await.contains("Goes to <b><bdi>team-web"));
+}

@@ -7,13 +7,13 @@ use super::{
     explanation::{Explanation, GROUPS_MAX, Got, addressee},
 };
 use crate::{
-    alert::Labels,
+    alert::{Labels, matcher::MatchOp},
     base::clock::delta,
     config::Route,
     history::decision_log::Status,
     pipeline::dispatch::{IntegrationStatus, Mismatch},
     web::ui::{
-        html::{Html, Shown, bdi, count, cut, html, join, listing, matcher},
+        html::{Html, Shown, bdi, count, cut, html, join, listing, matcher, matcher_text},
         node_names::node_name,
         shared::cause::Cause,
         snapshot::{AlertState, Group, ShownAlert, failing::plain_error},
@@ -93,10 +93,7 @@ impl Explanation<'_> {
             texts.insert(0, html!("By the configuration loaded at {}, which may not be that of this firing:", loaded));
         }
 
-        let pairs: Vec<String> = labels
-            .iter()
-            .map(|(name, value)| format!("{}={}", crate::go::text::quote(name), crate::go::text::quote(value)))
-            .collect();
+        let pairs: Vec<String> = labels.iter().map(|(name, value)| matcher_text(MatchOp::Equal, name, value)).collect();
         let href = self.request.to("routes").with("labels", &pairs.join(" ")).build();
         Step { tree: Some(href), ..Step::new(if is_certain { "ok" } else { "off" }, "route", "Routed", texts) }
     }

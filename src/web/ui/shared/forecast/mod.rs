@@ -306,7 +306,8 @@ pub fn latest_end(silence: &Silence) -> Time {
     extended.map_or(silence.ends_at, |extended| extended.max(silence.ends_at))
 }
 
-fn is_muted(config: &Config, route: &Route, at: Time) -> bool {
+/// Whether the time intervals of `route` mute it at `at`.
+pub fn is_muted(config: &Config, route: &Route, at: Time) -> bool {
     let holds = |name: &String| config.time_intervals.get(name.as_str()).is_some_and(|interval| interval.contains(at));
     let active = &route.active_time_intervals;
     route.mute_time_intervals.iter().any(holds) || !(active.is_empty() || active.iter().any(holds))
