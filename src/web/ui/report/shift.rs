@@ -23,11 +23,11 @@ use crate::{
 };
 
 pub const SHIFT: TimeDelta = TimeDelta::hours(12);
-/// The usual maximum number of lines in a section. Alerts above warning are listed beyond this limit.
+/// The usual maximum number of lines in a section.
 const LINES_MAX: usize = 10;
-/// The maximum number of lines in the shift hand-over for alerts that fired but were never delivered. It is high
-/// because the next shift may learn of these alerts nowhere else.
-const NEVER_DELIVERED_MAX: usize = 50;
+/// The maximum number of lines for alerts that fire, and for those that were never delivered. It is high because the
+/// next shift has to take them over, and any severity may have paged. Firing alerts above warning are listed beyond it.
+const ALERT_LINES_MAX: usize = 50;
 
 /// An integration whose last attempt has failed.
 pub struct LastFailure {
@@ -118,7 +118,7 @@ fn never_delivered(out: &mut String, report: &Report) {
     }
 
     let title = format!("{} never delivered", count(report.total.never_delivered, "firing", "firings"));
-    section(out, &title, lines, NEVER_DELIVERED_MAX);
+    section(out, &title, lines, ALERT_LINES_MAX);
 }
 
 /// Returns the alerts that match `filter` and notify a person, the most severe first. That excludes always-firing
@@ -154,8 +154,9 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
         let name = names.of(alert.labels());
         if count > 1 { format!("{name} and {} more", count - 1) } else { name }
     };
-    let open_max = open.keys().filter(|(severity, ..)| severity.level().is_serious()).count().max(LINES_MAX);
-    let taken_max = taken.keys().filter(|((severity, ..), _)| severity.level().is_serious()).count().max(LINES_MAX);
+    let open_max = open.keys().filter(|(severity, ..)| severity.level().is_serious()).count().max(ALERT_LINES_MAX);
+    let taken_max =
+        taken.keys().filter(|((severity, ..), _)| severity.level().is_serious()).count().max(ALERT_LINES_MAX);
 
     let open = open.into_values().map(|(alert, n)| {
         format!("{} ({}), since {}", named(alert, n), alert.severity.word(), options.time(alert.starts_at))

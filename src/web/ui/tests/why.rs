@@ -145,3 +145,13 @@ async fn the_link_to_the_tree_keeps_any_labels() {
     let tree = links(&why).into_iter().find(|link| link.contains("routes?labels=")).unwrap();
     assert!(browser.page(&resolved("/why/x", &tree)).await.contains("Goes to <b><bdi>team-web"));
 }
+
+#[tokio::test]
+async fn the_hand_over_names_an_alert_of_an_unknown_severity_beside_many_warnings() {
+    let config = "{route: {receiver: r}, receivers: [{name: r, webhook_configs: [{url: 'http://127.0.0.1/'}]}]}";
+    let mut alerts: Vec<String> = (0..20).map(|n| format!("Warning{n} severity=warning")).collect();
+    alerts.push("ShopErrors severity=pageteam".to_owned());
+    let browser = site(config, &Vec::from_iter(alerts.iter().map(String::as_str))).await;
+
+    assert!(browser.page("/report").await.contains("- ShopErrors (pageteam), since"));
+}
