@@ -7,7 +7,7 @@ use super::{
     explanation::{Explanation, GROUPS_MAX, Got, addressee},
 };
 use crate::{
-    alert::{Labels, matcher::MatchOp},
+    alert::{Labels, Source, matcher::MatchOp},
     base::clock::delta,
     config::Route,
     history::decision_log::Status,
@@ -179,7 +179,13 @@ impl Explanation<'_> {
             _ if is_suppressed => vec![html!("Not reached.")],
             Some(order) => {
                 let names: Vec<Html> = order.iter().map(|name| node_name(&cluster, name)).collect();
-                vec![html!("The order is {}.", join(names, ", "))]
+                // A node knows only whether it got the post itself, and not which of its peers did.
+                let is_from_peer = self.shown.is_some_and(|shown| shown.entry.source() == Source::Peer);
+                let not_here = is_from_peer.then_some(" This node has it only from a peer.");
+                vec![
+                    html!("The nodes to which the alert was posted go first.{}", not_here),
+                    html!("The order is otherwise {}.", join(names, ", ")),
+                ]
             }
             None => vec![html!("There is no other node to ask.")],
         };
