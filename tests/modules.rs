@@ -45,7 +45,7 @@ const ORDERS: &[(&str, &str)] = &[
         "times link_end html node_names paths address cookies csrf back request response form_body severities snapshot layout context \
          shared list changes alerts|silences|editor|why|report|cluster|routes|status|help",
     ),
-    ("web/ui/snapshot", "shown failing"),
+    ("web/ui/snapshot", "shown peer_failures failing"),
     (
         "web/ui/shared",
         "naming distinct terms filter filter_field link_filter receivers search held annotation_text silence_text acknowledgements waits \

@@ -8,7 +8,10 @@ use crate::{
     config::model::{Receiver, Route},
     pipeline::{
         delivery::{queue::Deliveries, state::DeliveryStatus},
-        grouping::group::{Group, GroupState},
+        grouping::{
+            group::{Group, GroupState},
+            groups::Groups,
+        },
         notify::{Peer, Reason, mute::Suppression, peer::claims},
         parts::DispatcherParts,
         routing::plan::{IntegrationInfo, RouteInfo},
@@ -271,6 +274,26 @@ impl Inspector {
             IntegrationLog { entry: self.nflog.peek(&key), key, send_resolved: integration.send_resolved }
         };
         integrations.iter().map(log).collect()
+    }
+
+    /// Returns the notifications of `groups` that are still due here, and that a peer has failed to send.
+    pub fn failing_on_peers(&self, groups: &Groups) -> Vec<(LogKey, DeliveryStatus)> {
+        let failed = self.peer.failed_on_peers();
+        if failed.is_empty() {
+            return Vec::new();
+        }
+
+        let is_failing = |key: &LogKey| {
+            let log_count = || self.nflog.peek(key).map_or(0, |entry| entry.log_count);
+            failed.get(&claims::KeyId::of(key)).is_some_and(|highest| log_count() <= *highest)
+        };
+        let mut failing = Vec::new();
+        for group in groups.all() {
+            let integrations = group.lock().route.integrations.clone();
+            let keys = integrations.iter().map(|integration| integration.log_key(&group.key)).filter(is_failing);
+            failing.extend(keys.filter_map(|key| self.deliveries.status(&key).map(|status| (key, status))));
+        }
+        failing
     }
 
     fn status(

@@ -19,6 +19,7 @@ mod encodings;
 mod events;
 mod examples;
 mod exposure;
+mod failing_receiver;
 mod failures;
 mod flags;
 mod health;

@@ -124,7 +124,9 @@ receivers:
     ));
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&alerts(1));
-    for words in ["Delivered to team (webhook)", "Delivered to pager (webhook[0])", "Not delivered to pager."] {
+    for words in
+        ["Delivered to team (webhook)", "Delivered to pager (webhook[0])", "Not delivered to pager (webhook[1])."]
+    {
         wait_for_answer(&server, "DiskFull", words);
     }
 

@@ -4,7 +4,7 @@
 //! The protocol itself does no I/O. This module, its only user, feeds it the time, the members, the notification log
 //! and the peers' messages, and sends the claims that it returns.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use prometheus::IntCounter;
@@ -80,6 +80,11 @@ impl ClaimDriver {
         let mut protocol = self.protocol.lock();
         let base = if delay.is_zero() || protocol.has_failed(KeyId::of(key)) { base } else { base + delay };
         protocol.peer_waits(key, log_count, base, &roster, self.clock.monotonic())
+    }
+
+    pub fn failed_on_peers(&self) -> HashMap<KeyId, u64> {
+        let roster = self.membership.roster();
+        self.protocol.lock().failed_on_peers(&roster)
     }
 
     pub fn order(&self, key: &LogKey, log_count: u64) -> Order {

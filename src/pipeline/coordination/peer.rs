@@ -1,6 +1,7 @@
 //! Implements [`Neighbours`], the notification pipeline's interface to the cluster.
 
 use std::{
+    collections::HashMap,
     fmt,
     sync::{Arc, Weak},
     time::Duration,
@@ -23,7 +24,7 @@ use crate::{
     alert::Answered,
     base::{clock::Clock, durations::GROUPS_LIMIT},
     pipeline::notify::peer::{
-        Neighbours, Order, PeerAttempts, PeerGroup, PeerNames, PeerWaits, Position, Question, Step,
+        Neighbours, Order, PeerAttempts, PeerGroup, PeerNames, PeerWaits, Position, Question, Step, claims::KeyId,
     },
     state::{nflog::LogKey, replication::ConfigHashes},
 };
@@ -77,6 +78,10 @@ impl Neighbours for ClusterPeer {
 
     fn step(&self, key: &LogKey, step: Step) -> bool {
         self.claims.step(key, step)
+    }
+
+    fn failed_on_peers(&self) -> HashMap<KeyId, u64> {
+        self.claims.failed_on_peers()
     }
 
     fn order(&self, key: &LogKey, log_count: u64) -> Order {

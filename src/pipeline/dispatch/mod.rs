@@ -367,6 +367,19 @@ impl Dispatcher {
         self.0.deliveries.failing()
     }
 
+    /// Returns the notifications that are still due here, and that a peer has failed to send. The statuses are this
+    /// node's, which may not have tried.
+    #[must_use]
+    pub fn failing_on_peers(&self) -> Vec<(LogKey, DeliveryStatus)> {
+        self.0.inspector.failing_on_peers(&self.0.groups)
+    }
+
+    /// Whether [`Self::failing_on_peers`] may return anything. It looks at no group.
+    #[must_use]
+    pub fn has_peer_failed(&self) -> bool {
+        !self.0.peer.failed_on_peers().is_empty()
+    }
+
     /// Whether the configuration has a route for the alert `NotificationUndelivered` that would report any receiver's
     /// failed deliveries.
     pub(crate) fn has_watches(&self) -> bool {

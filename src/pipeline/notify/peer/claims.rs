@@ -551,6 +551,18 @@ impl Claims {
         Some((holder, phase))
     }
 
+    /// Returns, for display, the notifications that reachable peers have failed to send. Each comes with the highest
+    /// `log_count` at which that failure still holds.
+    #[must_use]
+    pub fn failed_on_peers(&self, roster: &Roster) -> HashMap<KeyId, u64> {
+        let of_key = |(key, state): (&KeyId, &KeyState)| {
+            let failed =
+                state.peer_claims.iter().filter(|remote| remote.has_failed() && roster.live.contains(&remote.holder));
+            Some((*key, failed.map(|remote| remote.log_count.max(remote.concurrent_count)).max()?))
+        };
+        self.keys.iter().filter_map(of_key).collect()
+    }
+
     /// Returns the nodes whose gossip has settled, in the order in which they may send the notification for `key`. It
     /// is only for display.
     #[must_use]

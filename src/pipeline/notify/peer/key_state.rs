@@ -167,6 +167,11 @@ impl PeerClaim {
         log_count > self.log_count.max(self.concurrent_count)
     }
 
+    /// Whether an attempt of the peer has failed. That is also known while the peer asks or sends again.
+    pub fn has_failed(&self) -> bool {
+        self.phase == ClaimPhase::Failing || self.incumbent || self.hand_overs > 0
+    }
+
     /// Whether the peer may have sent a notification that is not in the log yet.
     pub fn is_open(&self) -> bool {
         !self.is_logged && (self.phase == ClaimPhase::Sending || (self.phase == ClaimPhase::Asking && self.agreed))
@@ -255,9 +260,7 @@ impl KeyState {
     /// Whether an attempt of any peer has failed since the last logged notification. While that peer retries, only its
     /// rank shows the failure.
     pub fn has_peer_failed(&self, log_count: u64) -> bool {
-        let has_failed =
-            |remote: &PeerClaim| remote.phase == ClaimPhase::Failing || remote.incumbent || remote.hand_overs > 0;
-        self.peer_claims.iter().any(|remote| !remote.is_released(log_count) && has_failed(remote))
+        self.peer_claims.iter().any(|remote| !remote.is_released(log_count) && remote.has_failed())
     }
 
     /// Whether some peer still has to try to send this notification. A peer has tried once it has reported a failure

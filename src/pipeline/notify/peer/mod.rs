@@ -14,7 +14,7 @@ mod orphaned_requests;
 #[cfg(test)]
 mod tests;
 
-use std::{fmt, sync::Arc, time::Duration};
+use std::{collections::HashMap, fmt, sync::Arc, time::Duration};
 
 use chrono::serde::{ts_nanoseconds, ts_nanoseconds_option};
 use futures_util::future::BoxFuture;
@@ -67,6 +67,12 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     /// Returns the order in which the nodes may send the notification for `key`, and the peer, if any, that has
     /// announced that it is about to send or is sending.
     fn order(&self, key: &LogKey, log_count: u64) -> Order;
+
+    /// Returns the notifications that reachable peers have failed to send. Each comes with the highest `log_count` at
+    /// which that failure still holds.
+    fn failed_on_peers(&self) -> HashMap<claims::KeyId, u64> {
+        HashMap::new()
+    }
 
     fn members(&self) -> PeerNames;
 

@@ -1,4 +1,4 @@
-//! The headline that names the receivers to which this node cannot deliver. No filter hides it.
+//! The headline that names the receivers to which deliveries fail. No filter hides it.
 
 use askama::Template;
 

@@ -1,11 +1,14 @@
-//! Receivers to which this node cannot deliver, for the header and the first line of the Alerts page.
+//! Receivers to which this node or a peer cannot deliver, for the header and the first line of the Alerts page.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
-use super::shown::{AlertState, Group, ShownAlert};
+use super::{
+    peer_failures::PeerFailures,
+    shown::{AlertState, Group, ShownAlert},
+};
 use crate::{
     base::clock::Time,
     pipeline::dispatch::{DeliveryStatus, Dispatcher},
@@ -22,8 +25,19 @@ pub struct FailingReceiver {
 }
 
 /// The failing receivers, oldest failure first. Also sets [`Group::failure`] and [`Group::failed_tries`].
-pub fn find(dispatcher: &Dispatcher, groups: &mut [Group], alerts: &[ShownAlert]) -> Vec<FailingReceiver> {
+pub(super) fn find(
+    dispatcher: &Dispatcher,
+    peers: &PeerFailures,
+    groups: &mut [Group],
+    alerts: &[ShownAlert],
+) -> Vec<FailingReceiver> {
     let mut deliveries = dispatcher.failing_deliveries();
+    let tried_here: HashSet<&LogKey> =
+        deliveries.iter().filter(|(_, status)| status.failures > 0).map(|(key, _)| key).collect();
+    let mut of_peers = peers.deliveries();
+    of_peers.retain(|(key, _)| !tried_here.contains(key));
+
+    deliveries.append(&mut of_peers);
     deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
     if deliveries.is_empty() {
         return Vec::new();

@@ -2,6 +2,7 @@
 //! cached for two seconds and shared between requests.
 
 pub(super) mod failing;
+mod peer_failures;
 mod shown;
 
 use std::{
@@ -18,8 +19,8 @@ use tokio::{
     time::Instant,
 };
 
-use self::failing::FailingReceiver;
 pub use self::shown::{AlertState, Group, ShownAlert};
+use self::{failing::FailingReceiver, peer_failures::PeerFailures};
 use super::severities::Severity;
 use crate::{
     alert::{Entry, Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
@@ -140,7 +141,8 @@ impl Snapshot {
         }
 
         snapshot.find_silences(&sources.silences);
-        snapshot.failing = failing::find(&sources.dispatcher, &mut snapshot.groups, &snapshot.alerts);
+        snapshot.failing =
+            failing::find(&sources.dispatcher, &sources.peer_failures, &mut snapshot.groups, &snapshot.alerts);
 
         let is_counted =
             |alert: &&ShownAlert| alert.is_acknowledged || (alert.state() == AlertState::Active && !alert.is_heartbeat);
@@ -219,6 +221,7 @@ struct Sources {
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
     dispatcher: Dispatcher,
+    peer_failures: PeerFailures,
 }
 
 #[derive(Default)]
@@ -246,6 +249,11 @@ impl SnapshotCache {
             alerts: Arc::clone(&handles.alerts),
             silences: Arc::clone(&handles.silences),
             dispatcher: handles.dispatcher.clone(),
+            peer_failures: PeerFailures::new(
+                handles.clock.clone(),
+                handles.dispatcher.clone(),
+                handles.decisions.clone(),
+            ),
         };
         SnapshotCache { sources: Arc::new(sources), state: Arc::default(), refresh_lock: Arc::default() }
     }
@@ -257,6 +265,7 @@ impl SnapshotCache {
 
     /// A snapshot that is at most [`CACHE_AGE_MAX`] old.
     pub async fn snapshot(&self) -> Arc<Snapshot> {
+        self.sources.peer_failures.update().await;
         if !self.is_large() {
             return Arc::new(Snapshot::of(&self.sources));
         }
@@ -270,6 +279,7 @@ impl SnapshotCache {
 
     /// Takes a new snapshot. It replaces the cached one, and supersedes any that is being taken.
     pub async fn fresh_snapshot(&self) -> Arc<Snapshot> {
+        self.sources.peer_failures.update().await;
         if !self.is_large() {
             return Arc::new(Snapshot::of(&self.sources));
         }

@@ -12,9 +12,9 @@ use crate::{
     config::Route,
     history::{
         decision_log::Page,
-        merged::{Firing, MergedHistory, Notified},
+        merged::{Failure, Firing, MergedHistory, Notified},
     },
-    pipeline::dispatch::{Dispatcher, IntegrationStatus},
+    pipeline::dispatch::{DeliveryStatus, Dispatcher, IntegrationStatus},
     web::ui::{
         context::Context,
         request::PageRequest,
@@ -95,6 +95,33 @@ impl Explanation<'_> {
             Some(Err(_)) => Got::Cut,
             None => Got::Notified(last),
         }
+    }
+
+    /// Returns the status of the delivery of `group` to `integration`, or `None` if no attempt has failed. In a cluster
+    /// it has the attempts of all nodes, if they are recorded.
+    pub fn failed_delivery(&self, group: &Group, integration: &IntegrationStatus) -> Option<DeliveryStatus> {
+        let own = group.failed_delivery(integration.kind, integration.index)?;
+        let Some(recorded) = self.recorded_failure(group, integration) else { return Some(own.clone()) };
+
+        Some(DeliveryStatus {
+            since: recorded.from,
+            failures: u32::try_from(recorded.attempts).unwrap_or(u32::MAX),
+            error: Some(recorded.error.to_string()),
+            ..*own
+        })
+    }
+
+    /// In a cluster, returns the attempts of all nodes that have failed to send the current firing to `integration`.
+    pub fn recorded_failure(&self, group: &Group, integration: &IntegrationStatus) -> Option<&Failure> {
+        if !self.has_peers {
+            return None;
+        }
+
+        let to = addressee(group, integration);
+        let start = self.last_firing()?.start;
+        let last =
+            self.history.failures.iter().rfind(|it| to.is(&it.target) && it.target.group_key == group.info.key)?;
+        (last.delivered_at.is_none() && last.last >= start).then_some(last)
     }
 
     /// Whether `integration` was notified of the alert's current firing. A notification of an earlier firing does not

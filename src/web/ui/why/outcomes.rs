@@ -17,7 +17,7 @@ use crate::{
     config::{Config, Route},
     history::{
         decision_log::Slot,
-        merged::{AlertTimeline, Firing, Gap, MergedHistory, Notified},
+        merged::{AlertTimeline, Firing, Gap, MergedHistory, Notified, Target},
     },
     web::ui::{
         context::Context,
@@ -52,7 +52,11 @@ impl Addressee {
     }
 
     pub fn got(&self, sent: &Notified) -> bool {
-        sent.target.receiver == self.receiver && Some(&sent.target.integration) == self.integration.as_ref()
+        self.is(&sent.target)
+    }
+
+    pub fn is(&self, target: &Target) -> bool {
+        target.receiver == self.receiver && Some(&target.integration) == self.integration.as_ref()
     }
 
     /// Returns the integration as `webhook[0]`, for the JSON output. Empty if there is no integration.

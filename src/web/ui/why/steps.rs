@@ -230,7 +230,7 @@ impl Explanation<'_> {
     }
 
     fn state_of(&self, group: &Group, integration: &IntegrationStatus) -> Html {
-        if let Some(delivery) = group.failed_delivery(integration.kind, integration.index) {
+        if let Some(delivery) = self.failed_delivery(group, integration) {
             let tries = count(delivery.failures as usize, "try failed", "tries failed");
             let later = self.has_firing(group, integration).then(|| html!("has this alert; for a later message, "));
             return html!(

@@ -155,12 +155,24 @@ impl Explanation<'_> {
             .flat_map(|(group, integrations)| integrations.iter().map(|integration| (*group, integration)))
     }
 
-    /// Whether a failing integration of `group` has never been notified of the alert's current firing.
-    fn lacks_firing(&self, group: &Group, integrations: &[IntegrationStatus]) -> bool {
-        let fails = |each: &&IntegrationStatus| {
-            group.failed_tries.is_empty() || group.failed_delivery(each.kind, each.index).is_some()
-        };
-        !integrations.iter().filter(fails).all(|each| self.has_firing(group, each))
+    /// Returns the failing integrations that lack the alert's current firing. For a group without any, the second list
+    /// has the integrations to which only a later notification fails.
+    fn failing_integrations(&self) -> (Vec<Addressee>, Vec<Addressee>) {
+        let mut lacking = Vec::new();
+        let mut served = Vec::new();
+        for (group, integrations) in self.groups.iter().filter(|(group, _)| group.failure.is_some()) {
+            let fails = |each: &&IntegrationStatus| {
+                group.failed_tries.is_empty() || group.failed_delivery(each.kind, each.index).is_some()
+            };
+            let (with, without): (Vec<_>, Vec<_>) =
+                integrations.iter().filter(fails).partition(|each| self.has_firing(group, each));
+
+            if without.is_empty() {
+                served.extend(with.into_iter().map(|each| addressee(group, each)));
+            }
+            lacking.extend(without.into_iter().map(|each| addressee(group, each)));
+        }
+        (lacking, served)
     }
 
     /// A line for each integration whose delivery fails.
@@ -169,12 +181,15 @@ impl Explanation<'_> {
         for (group, integrations) in &self.groups {
             let Some(oldest) = &group.failure else { continue };
 
-            let tried: Vec<_> =
-                integrations.iter().filter_map(|each| named_failure(group, each, integrations)).collect();
+            let line = |each: &IntegrationStatus| {
+                let delivery = with_name(self.failed_delivery(group, each)?, each, integrations);
+                Some(self.failure_line(group, &delivery, self.recorded_failure(group, each).is_some()))
+            };
+            let tried: Vec<_> = integrations.iter().filter_map(line).collect();
             if tried.is_empty() {
-                texts.push(self.failure_line(group, oldest));
+                texts.push(self.failure_line(group, oldest, false));
             }
-            texts.extend(tried.iter().map(|delivery| self.failure_line(group, delivery)));
+            texts.extend(tried);
         }
 
         if !texts.is_empty() {
@@ -183,10 +198,10 @@ impl Explanation<'_> {
         texts
     }
 
-    fn failure_line(&self, group: &Group, delivery: &DeliveryStatus) -> Html {
+    /// Describes the failing `delivery`. `is_of_all_nodes` says whether it counts the attempts of the peers too.
+    fn failure_line(&self, group: &Group, delivery: &DeliveryStatus, is_of_all_nodes: bool) -> Html {
         let time = &self.request.time;
-        // Other nodes make attempts too, and count their own failures.
-        let here = if self.cx.cluster().members.len() > 1 { " on this node" } else { "" };
+        let at_least = if self.has_peers && !is_of_all_nodes && delivery.failures > 0 { "at least " } else { "" };
         let (tries, cause) = match delivery.failures {
             0 => ("queued".to_owned(), "Reason"),
             n => (count(n as usize, "failed try", "failed tries"), "Last error"),
@@ -197,8 +212,8 @@ impl Explanation<'_> {
         html!(
             "<bdi>{}</bdi>: {}{} since {}. {}: <b>{}</b>.{}",
             Shown(&group.info.receiver.name),
+            at_least,
             tries,
-            here,
             time.short(delivery.since),
             cause,
             Shown(&cut(&on_one_line(delivery.error.as_deref().unwrap_or("no answer")), 300)),
@@ -217,9 +232,8 @@ impl Explanation<'_> {
         }
 
         let time = &self.request.time;
-        let failing = self.groups.iter().filter(|(group, _)| group.failure.is_some());
-        let (lacking, served): (Vec<_>, Vec<_>) = failing.partition(|(group, all)| self.lacks_firing(group, all));
-        let [failing, fails_later] = [lacking, served].map(|groups| names(groups.into_iter().map(|(group, _)| *group)));
+        let (lacking, served) = self.failing_integrations();
+        let [failing, fails_later] = [lacking, served].map(|all| (!all.is_empty()).then(|| self.receivers_among(&all)));
         let (sending, waiting): (Vec<_>, Vec<_>) = self
             .integrations()
             .filter(|(group, each)| group.failure.is_none() && each.notified_firing().is_none())
@@ -328,16 +342,13 @@ fn names<'g>(groups: impl Iterator<Item = &'g Group>) -> Option<Html> {
     (!names.is_empty()).then(|| listing(names.into_iter()))
 }
 
-/// Returns the status of the delivery of `group` to `integration`, or `None` if no attempt has failed. Its error text
-/// begins with the integration's name, such as `webhook`. The name has an index, as in `webhook[1]`, if the receiver's
-/// integrations (`all`) include several of that kind.
-fn named_failure(group: &Group, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> Option<DeliveryStatus> {
+/// Makes the error of `delivery` begin with the name of `integration`, such as `webhook`. The name has an index, as in
+/// `webhook[1]`, if the receiver's integrations (`all`) include several of that kind.
+fn with_name(delivery: DeliveryStatus, integration: &IntegrationStatus, all: &[IntegrationStatus]) -> DeliveryStatus {
     let IntegrationStatus { kind, index, .. } = *integration;
-    let delivery = group.failed_delivery(kind, index)?;
-
     let is_one_of_several = all.iter().any(|other| other.kind == kind && other.index != index);
     let name = if is_one_of_several { format!("{kind}[{index}]") } else { kind.to_owned() };
 
     let error = plain_error(delivery.error.as_deref().unwrap_or("no answer"));
-    Some(DeliveryStatus { error: Some(format!("{name}: {error}")), ..*delivery })
+    DeliveryStatus { error: Some(format!("{name}: {error}")), ..delivery }
 }
