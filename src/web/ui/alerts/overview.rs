@@ -105,11 +105,8 @@ impl Overview {
             counts.by_severity.add(&member.alert.severity);
         }
 
-        let is_listed = |member: &Member<'_>| {
-            if query.filter.states.is_empty() { member.is_firing() } else { member.is_wanted(&query.filter) }
-        };
         let (heartbeats, counted): (Vec<_>, Vec<_>) =
-            matching.iter().copied().filter(is_listed).partition(Member::is_heartbeat);
+            matching.iter().copied().filter(|member| member.is_counted(&query.filter)).partition(Member::is_heartbeat);
 
         let held = held::matching(cx, &query.filter);
         let title = match *query.filter.states {

@@ -28,7 +28,7 @@ const SENT_MAX: usize = 48;
 /// The maximum number of characters of a label in a line. The name of a pod fits.
 const LABEL_MAX: usize = 63;
 
-/// A sort key for alerts, lowest for the most severe. Acknowledged alerts come after all others.
+/// A sort key for alerts, lowest for the most severe. Acknowledged and suppressed alerts come after all others.
 type Rank = u16;
 
 /// The tiles of the wall screen, for `wall.html`.
@@ -38,7 +38,7 @@ pub struct Wall {
     /// The number of text lines on the wall screen that show active critical alerts, not counting lines that only add
     /// detail. They are never hidden for lack of space.
     pub urgent: usize,
-    /// The number of all firing alerts, including those whose tile is not rendered.
+    /// The number of all alerts on the wall, including those whose tile is not rendered.
     pub total: usize,
 }
 
@@ -102,17 +102,17 @@ pub fn filter_text(filter: &Filter) -> String {
     shown_text(&Vec::from_iter(items.chain(receiver)).join(" · "))
 }
 
-/// Builds the tiles of the firing `members`, the most severe first.
+/// Builds the tiles of the `members` that the headline counts, the most severe first.
 pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wall {
     // With `group_by: ['...']` the list is empty too, and all alerts share one tile.
     let grouping = if query.view == View::Custom { &query.group_by } else { &cx.config.route.group_by };
 
-    let mut firing: Vec<&Member<'_>> = members.iter().filter(|member| member.is_firing()).collect();
-    firing.sort_by_key(|member| (rank(member), std::cmp::Reverse(member.since()), member.id()));
+    let mut counted: Vec<&Member<'_>> = members.iter().filter(|member| member.is_counted(&query.filter)).collect();
+    counted.sort_by_key(|member| (rank(member), std::cmp::Reverse(member.since()), member.id()));
 
     let is_grouping = |name: &str| grouping.iter().any(|other| other == name);
     let mut parts =
-        in_parts(&firing, |member| fingerprint_of(member.alert.labels().iter().filter(|(name, _)| is_grouping(name))));
+        in_parts(&counted, |member| fingerprint_of(member.alert.labels().iter().filter(|(name, _)| is_grouping(name))));
     // Sort by label values within a rank, so that a tile keeps its position while its rank is unchanged.
     parts.sort_by_cached_key(|members| {
         let worst = *members[0];
@@ -144,7 +144,7 @@ pub fn tiles(cx: &Context<'_>, query: &ListQuery, members: &[Member<'_>]) -> Wal
 
     let urgent = give_turns(&mut tiles, lines_per_tile);
     tiles.sort_by_key(|tile| tile.position);
-    Wall { tiles, urgent, total: firing.len() }
+    Wall { tiles, urgent, total: counted.len() }
 }
 
 fn rank(member: &Member<'_>) -> Rank {
@@ -247,11 +247,15 @@ fn lines_by_alert(grouping: &[String], members: &[&Member<'_>], now: Time) -> Ve
 
 fn line(same: &[&Member<'_>], name: String, now: Time) -> Line {
     let alert = same[0].alert;
+    let state = same[0].state();
+    let starts = same.iter().filter(|member| member.state() == state).map(|member| member.alert.starts_at);
+    let since = starts.fold(alert.starts_at, Time::min);
+
     Line {
         mark: html!("{}{}", alert.severity.mark(), alert.severity.tag()),
         name,
         count: same.len(),
-        remark: if same[0].is_active() { span(now - alert.starts_at) } else { "acknowledged".to_owned() },
+        remark: if same[0].is_active() { span(now - since) } else { state.word().to_owned() },
         rank: rank(same[0]),
         turn: 0,
         is_shown: false,

@@ -61,6 +61,18 @@ impl Member<'_> {
         filter.wants(self.alert, self.group.is_muted())
     }
 
+    /// Whether the headline counts the alert: it is in one of the states of `filter`, or fires if `filter` has none.
+    pub fn is_counted(&self, filter: &Filter) -> bool {
+        if filter.states.is_empty() { self.is_firing() } else { self.is_wanted(filter) }
+    }
+
+    /// Returns the key by which the table view is sorted. Suppressed alerts rank below all severities.
+    pub fn sort_key(&self, query: &ListQuery) -> SortKey {
+        let is_last = !self.is_firing() && query.filter.states.is_empty();
+        let rank = urgency(self.alert.severity.rank(), self.state()) + if is_last { 20 } else { 0 };
+        SortKey::new(query.sort, rank, self.since(), self.alert.name(), self.id())
+    }
+
     /// Whether the user has just acknowledged this alert, and the page shows the confirmation of that. The alert is
     /// then shown first in its group.
     pub fn is_just_acknowledged(&self, query: &ListQuery) -> bool {
@@ -118,7 +130,7 @@ impl<'s> ListGroup<'s> {
         }
     }
 
-    fn sort_key(&self, sort: Sort) -> SortKey {
+    pub fn sort_key(&self, sort: Sort) -> SortKey {
         let (state, rank, Reverse(newest)) =
             self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
         SortKey::new(sort, urgency(rank, state), newest, self.labels.get("alertname").unwrap_or_default(), self.id)
@@ -230,16 +242,10 @@ impl<'s> GroupPage<'s> {
     }
 }
 
-/// The rows of the requested page of the table. Suppressed alerts rank below all severities.
+/// The rows of the requested page of the table.
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
-    let keyed = |member: &Member<'s>| {
-        let is_last = !member.is_firing() && query.filter.states.is_empty();
-        let rank = urgency(member.alert.severity.rank(), member.state()) + if is_last { 20 } else { 0 };
-        (SortKey::new(query.sort, rank, member.since(), member.alert.name(), member.id()), *member)
-    };
-
     let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));
-    Section::of(wanted.map(keyed).collect(), query.after.as_ref(), PAGE)
+    Section::of(wanted.map(|member| (member.sort_key(query), *member)).collect(), query.after.as_ref(), PAGE)
 }
 
 /// Counts the active alerts by severity, and the suppressed ones by state.

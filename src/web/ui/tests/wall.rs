@@ -184,3 +184,26 @@ async fn a_failed_reload_is_in_the_header_of_every_view() {
         assert_eq!(browser.page("/cluster").await.contains("class=\"verdict w\""), has_failed);
     }
 }
+
+#[tokio::test]
+async fn a_line_has_the_age_of_its_oldest_alert() {
+    let browser = with_route("group_by: [team]");
+    let start = browser.api.clock.now() - chrono::TimeDelta::hours(3);
+    let alerts = json!([{"labels": {"alertname": "A", "pod": "1"}, "startsAt": start}, {"labels": {"alertname": "A"}}]);
+    browser.post_alerts(&alerts.to_string()).await;
+
+    let wall = browser.page("/alerts?wall=1").await;
+    assert!(wall.contains("<b>×2</b> <span>3 h</span>"), "{wall}");
+}
+
+#[tokio::test]
+async fn the_tiles_have_the_alerts_that_the_headline_counts() {
+    let browser = with_route("group_by: [team]");
+    browser.post_labels(&[&[("alertname", "A"), ("team", "db")], &[("alertname", "B"), ("team", "web")]]).await;
+    silence(&browser, "team", "db", "known").await;
+
+    assert_eq!(titles(&browser, "").await, ["web"]);
+    assert_eq!(titles(&browser, "&state=silenced").await, ["db"]);
+    let wall = browser.page("/alerts?wall=1&state=silenced").await;
+    assert!(wall.contains("<h1>1 silenced</h1>") && wall.contains("<bdi>A</bdi> <span>silenced</span>"), "{wall}");
+}
