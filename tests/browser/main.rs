@@ -18,6 +18,7 @@ mod pictures;
 mod receivers;
 mod sight;
 mod silencing;
+mod stale;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;

@@ -245,7 +245,7 @@ impl Ui {
                 alerts::page(cx, dispatcher, self.api.last_received_at(), self.external_url.as_deref())
             }
             (Endpoint::Group, None) => alerts::group_rows(cx, dispatcher),
-            (Endpoint::Live, None) => live::fragment(cx, dispatcher),
+            (Endpoint::Live, None) => live::fragment(cx, dispatcher, self.api.last_received_at()),
             (Endpoint::Suggest, None) => suggest::fragment(cx),
             (Endpoint::Silences, None) => silences::list_page(cx, silences, decisions, dispatcher).await,
             (Endpoint::Silence(id), None) => silences::detail_page(cx, silences, decisions, dispatcher, id).await,

@@ -2,7 +2,7 @@
 //!
 //! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
 //! response is empty if nothing has changed. New alerts get no row before the reader asks, so the head of a group with
-//! rows describes only those rows, and its buttons cover only them.
+//! rows describes only those rows, and its buttons cover only them. The other pages request only the header.
 
 use std::collections::HashSet;
 
@@ -13,6 +13,7 @@ use xxhash_rust::xxh64::xxh64;
 use super::{heartbeats, overview::Overview};
 use crate::{
     alert::Fingerprint,
+    base::clock::Time,
     pipeline::dispatch::Dispatcher,
     web::{
         api::{Answer, Body},
@@ -23,14 +24,14 @@ use crate::{
             list::{
                 actions,
                 grouping::{self, GroupPage, ListGroup, Member},
-                list_query::{ListQuery, View},
-                rows::{Line, beyond_rows},
+                list_query::{ListQuery, SortKey, View},
+                rows::{self, Line, beyond_rows},
                 texts::RowText,
                 title::{self, LabelChooser},
                 writer::RowWriter,
             },
             request::PageRequest,
-            response::{add_page_headers, html_answer, plain},
+            response::{add_page_headers, html_answer, plain, render},
             shared::annotation_text::annotations,
             times::Moment,
         },
@@ -50,8 +51,17 @@ struct LiveFragment {
     overview: Overview,
     /// Whether this update omits the alert counts per label value, so that the browser keeps the counts that it shows.
     keeps_facets: bool,
+    /// Whether no alert has reached this node, as after a restart without its data. The browser then drops its rows,
+    /// because striking them out would say that they have resolved.
+    has_had_no_alert: bool,
     layout: Layout,
     list: LiveList,
+}
+
+#[derive(Template)]
+#[template(path = "live_header.html")]
+struct LiveHeader {
+    layout: Layout,
 }
 
 #[derive(Default)]
@@ -66,7 +76,8 @@ struct LiveList {
 
 struct LiveGroup {
     id: String,
-    /// Whether the group is on the requested page. False if it still exists but has moved to another page.
+    /// Whether the group is on the requested page. False if it has moved to another page, or has only moved up from the
+    /// next one, and so is not new.
     is_listed: bool,
     /// The new content of the group's header line. `None` if the browser does not show the group, or shows none of the
     /// alerts that the header would summarize.
@@ -96,11 +107,20 @@ struct LiveAlert {
     is_listed: bool,
     is_firing: bool,
     is_urgent: bool,
+    since: Moment,
     text: Html,
     annotations: Vec<(Html, Html)>,
+    /// Text and URL of the runbook, the dashboard and the source.
+    links: Vec<(&'static str, String)>,
     /// Why the alert is suppressed. In the table view, an active alert has its delivery state here.
     by: Html,
     actions: Html,
+}
+
+impl LiveAlert {
+    fn runbook(&self) -> Option<&str> {
+        rows::runbook(&self.links)
+    }
 }
 
 /// The groups and alerts that the browser shows.
@@ -109,6 +129,10 @@ struct Shown {
     /// The ids of the groups whose rows the browser has listed completely in its request for a live update.
     with_rows: HashSet<Fingerprint>,
     alerts: HashSet<Fingerprint>,
+    /// The key of the last group or row when the page was loaded, if there was a next page.
+    until: Option<SortKey>,
+    /// The same as `until`, for the section of suppressed groups.
+    suppressed_until: Option<SortKey>,
 }
 
 impl Shown {
@@ -118,12 +142,29 @@ impl Shown {
             let ids = text.split('.').take(NAMED_MAX).filter_map(|id| u64::from_str_radix(id, 16).ok());
             ids.map(Fingerprint).collect()
         };
-        Shown { groups: ids("groups"), with_rows: ids("rows"), alerts: ids("alerts") }
+        let key = |name: &str| request.query.text(name).and_then(SortKey::parse);
+
+        Shown {
+            groups: ids("groups"),
+            with_rows: ids("rows"),
+            alerts: ids("alerts"),
+            until: key("until"),
+            suppressed_until: key("suppressed_until"),
+        }
     }
 }
 
-pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
+/// Whether `key` is in the part of the list that ends at `until`, or has no end.
+fn is_within(key: &SortKey, until: Option<&SortKey>) -> bool {
+    until.is_none_or(|until| key <= until)
+}
+
+pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<Time>) -> Answer {
     let Context { request, snapshot, .. } = *cx;
+    if request.query.has("header") {
+        return render(StatusCode::OK, &LiveHeader { layout: cx.layout(Tab::None, "") });
+    }
+
     let query = ListQuery::read(request, cx.mode);
     let writer = RowWriter::new(cx, dispatcher, &query);
     let layout = cx.layout(Tab::Alerts, "");
@@ -135,6 +176,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let fragment = LiveFragment {
         overview: Overview::of(cx, &layout, &query, &matching, !keeps_facets),
         keeps_facets,
+        has_had_no_alert: last_received_at.is_none() && snapshot.alerts.is_empty(),
         layout,
         list: match query.view {
             View::Flat => table(&writer, &shown, &matching),
@@ -166,7 +208,11 @@ fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) ->
     }
 
     let head_chooser = LabelChooser::among_groups(page.iter());
-    let listed = page.iter().map(|listed| group(writer, shown, listed, &head_chooser, true));
+    let sections = [(&page.main, &shown.until), (&page.suppressed, &shown.suppressed_until)];
+    let listed = sections.into_iter().flat_map(|(section, until)| section.items.iter().map(move |item| (item, until)));
+    let listed = listed.map(|(listed, until)| {
+        group(writer, shown, listed, &head_chooser, is_within(&listed.sort_key(writer.query.sort), until.as_ref()))
+    });
     LiveList {
         groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, &head_chooser, false))).collect(),
         size: page.main.size("group", "groups"),
@@ -219,7 +265,8 @@ fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Live
             && listed.iter().all(|other| other.id() != member.id())
     });
 
-    let rows = listed.iter().map(|member| alert(writer, *member, true));
+    let is_listed = |member: &Member<'_>| is_within(&member.sort_key(writer.query), shown.until.as_ref());
+    let rows = listed.iter().map(|member| alert(writer, *member, is_listed(member)));
     LiveList {
         rows: rows.chain(off_page.map(|member| alert(writer, *member, false))).collect(),
         size: page.size("alert", "alerts"),
@@ -228,16 +275,21 @@ fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> Live
 }
 
 fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
-    let all = member.alert.entry.lock().annotations.clone();
-    let text = RowText::of(member.alert.labels(), &all);
+    let content = member.alert.entry.alert();
+    let text = RowText::of(member.alert.labels(), &content.annotations);
+    let is_flat = writer.query.view == View::Flat;
+    let (links, others) = if is_flat { Default::default() } else { rows::body(&text, &content) };
+
     LiveAlert {
         id: member.id().to_string(),
         is_firing: member.is_firing(),
         is_urgent: member.is_urgent(),
+        since: writer.request.time.short(member.alert.starts_at),
         text: text.html(),
-        annotations: if writer.query.view == View::Flat { Vec::new() } else { annotations(&text.body(&all).1) },
+        annotations: annotations(&others),
+        links,
         is_listed,
-        by: if writer.query.view == View::Flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
+        by: if is_flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
         actions: actions::of_alert(writer, member).unwrap_or_default(),
     }
 }

@@ -97,6 +97,8 @@ struct List {
     /// The footer: the number of groups or rows, and a description of their order.
     foot: Option<(String, &'static str)>,
     next: Option<SortKey>,
+    /// The key of the last suppressed group, if further ones do not fit on the page.
+    suppressed_until: Option<SortKey>,
 }
 
 /// The section of groups without active or acknowledged alerts.
@@ -171,7 +173,9 @@ pub fn page(
     }
 
     let overview = Overview::of(cx, &layout, &query, &matching, true);
-    let live = query.after.iter().fold(query.fragment(request, "ui/live"), |to, key| to.with("after", &key.text()));
+    let bounds = [("after", &query.after), ("until", &list.next), ("suppressed_until", &list.suppressed_until)];
+    let bounds = bounds.into_iter().filter_map(|(name, key)| Some((name, key.as_ref()?.text())));
+    let live = bounds.fold(query.fragment(request, "ui/live"), |to, (name, key)| to.with(name, &key));
     let live = query.created.iter().fold(live, |to, id| to.with("created", id));
 
     let page = AlertsPage {
@@ -313,6 +317,7 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     };
     list.foot = (page.main.total > 0).then(|| (page.main.size("group", "groups"), order));
     list.next = page.main.next;
+    list.suppressed_until = page.suppressed.next;
     list
 }
 

@@ -203,7 +203,7 @@ async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: D
 fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
-        (alert.entry.fingerprint().0, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
+        (alert.entry.fingerprint().0, alert.starts_at, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
         if snapshot.alerts.len() <= TEXTS_WATCHED_MAX {
             alert.entry.lock().annotations.values_text().hash(&mut hasher);
         }

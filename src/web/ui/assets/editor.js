@@ -55,9 +55,10 @@ function showPreview(preview) {
   $$('.mrow .w').forEach((cell, index) => { cell.textContent = effects[index]?.textContent || ''; });
 }
 
-// Requests the preview 100 ms after the last input.
+// Requests the preview 100 ms after the last input, or after the counts in the header have changed.
 function keepPreviewCurrent(form) {
   let timer, latest = 0;
+  addEventListener('headerchanged', update);
   async function update() {
     const request = ++latest, url = new URL(form.dataset.preview, location.href), fields = new FormData(form);
     // A comment matters only if it begins an acknowledgement or a schedule.

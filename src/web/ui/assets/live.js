@@ -1,6 +1,7 @@
 
 // ---- Live updates. Cells change in place and a button announces new alerts, so that the list does not move.
-// On a wall screen the whole list is replaced instead. ----
+// On a wall screen the whole list is replaced instead. The other pages keep their header up to date, and either renew
+// their content or say how old it is. ----
 const alertList = $('#alert-list'), newsButton = $('[data-news]');
 const isWall = !!alertList?.hasAttribute('data-wall');
 /** How long a wall screen names a new critical alert. */
@@ -12,7 +13,11 @@ const WALL_NEWS_MS = 300000;
 const QUIET_MS = 7000, STALE_MS = 10000;
 /** A button that has moved by more than MOVE_PX asks for confirmation, for REACTION_MS and until the pointer moves. */
 const MOVE_PX = 4, REACTION_MS = 2000;
-let wallNewsTimer;
+/** A page that does not renew its content says how old it is after this time, or as soon as its header changes. */
+const OLD_MS = 60000;
+const HEADER_PARTS = ['#standing', '[data-firing]', '[data-silences]', '#health'];
+/** While a wall screen names new critical alerts: the critical alerts from before those, and when the notice ends. */
+let wallNews;
 
 /** Whether the user has opened (true) or closed (false) a <details>, by its id. */
 const toggledByUser = new Map();
@@ -151,7 +156,32 @@ function copyState(el, now) {
   for (const name of ['data-crit', 'data-fires']) el.toggleAttribute(name, now.hasAttribute(name));
 }
 
+const startOf = row => $('.since time, .c-since time', row.closest('.one') ?? row);
+
+/** Shows the start of the alert. If that is later than the start shown, the row is marked as firing again. */
+function updateStart(row, now) {
+  const shown = startOf(row), next = $('.since time', now);
+  row.dataset.since ??= shown.dateTime;
+  row.toggleAttribute('data-again', next.dateTime > row.dataset.since);
+  if (shown.dateTime === next.dateTime) return;
+  shown.nextElementSibling?.replaceChildren(ageText(next.dateTime));
+  shown.replaceWith(next.cloneNode(true));
+}
+
+/** Updates the links to the runbook, the dashboard and the source. The table view has none. */
+function updateLinks(row, now) {
+  const body = $('.a-body .acts', row), line = $('.g-acts, .a-acts', row.closest('.one') ?? row);
+  if (!body) return;
+  const old = [...$$('.book', line), ...$$('[rel]', body)], markup = links => links.map(link => link.outerHTML).join();
+  if (markup(old) === markup($$('.links a', now))) return;
+  for (const link of old) link.remove();
+  line.prepend(...$$('.links .book', now));
+  body.append(...$$('.links .btn', now));
+}
+
 function updateRow(row, now) {
+  updateStart(row, now);
+  updateLinks(row, now);
   putContent($('.gx', row), $('.gx', now));
   putContent($('.kv', row), $('.kv', now));
   if (!row.closest('.one')) copyState(row, now);
@@ -196,24 +226,29 @@ function updateHead(group, now) {
 function updateInPlace(update, rows) {
   let alerts = reconcile('a', $$('tr[data-a]'), $$('#changes > [data-a]', update), updateRow);
   const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
-    updateHead(group, now);
     const shown = rows.filter(row => group.contains(row));
+    // The head of a group of one is its row's line, so note the start before the head changes.
+    for (const row of shown) row.dataset.since ??= startOf(row).dateTime;
+    updateHead(group, now);
     reconcile('a', shown, $$('[data-a]', now), updateRow);
     if (shown.length) putContent($('.more a', group), $('.beyond', now));
     // New alerts can be counted only in a group that shows all its rows.
     if (hasAllRows(group, rows)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
   });
   const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
-  const back = showUnsuppressed();
+  const back = showUnsuppressed(), again = $$('[data-again]:not([data-gone])').length;
   $$('.rest').forEach(countFolded);
-  return [added(groups, 'group'), added(alerts, 'alert'), back && `${back} no longer suppressed`, gone && `${gone} gone`].filter(Boolean).join(', ');
+  const changes = [again && `${again} fired again`, back && `${back} no longer suppressed`, gone && `${gone} gone`];
+  return [added(groups, 'group'), added(alerts, 'alert'), ...changes].filter(Boolean).join(', ');
 }
 
-async function currentPage() {
-  const page = await fragment(location.href);
-  if (!$('#results', page)) throw new Error('another page');
+/** Throws unless `page` has an element that matches `selector`. A sign-on proxy may answer with its login form. */
+function expectPart(page, selector) {
+  if (!$(selector, page)) throw Object.assign(new Error('another page'), { isSignedOut: !!$('form', page) });
   return page;
 }
+
+const currentPage = async () => expectPart(await fragment(location.href), '#results');
 
 function putResults(part, page) {
   if ($(part).textContent === $(part, page).textContent) return;
@@ -237,6 +272,7 @@ async function renewCalmList() {
   if (staysSuppressed) return false;
 
   alertList.toggleAttribute('data-changed', hadRows);
+  alertList.dataset.live = $('#alert-list', page).dataset.live;
   $('#critical').replaceWith($('#critical', page));
   applyFold(document);
   restore();
@@ -246,13 +282,13 @@ async function renewCalmList() {
 }
 
 /**
- * Returns the alerts of one severity level that `now` has and `before` lacks. Both list only the newest, down to a
- * cutoff.
+ * Returns the alerts of one severity level that `now` has, and that `before` lacks or has with an earlier start. Both
+ * list only the newest, down to a cutoff.
  */
 function addedAlerts(before, now) {
-  const known = new Set($$('data', before).map(alert => alert.value));
-  const cutoff = Number(before.dataset.cutoff ?? -Infinity);
-  return $$('data', now).filter(alert => !known.has(alert.value) && Number(alert.dataset.since) > cutoff);
+  const starts = new Map($$('data', before).map(alert => [alert.value, alert.dataset.since]));
+  const knownUntil = alert => Number(starts.get(alert.value) ?? before.dataset.cutoff ?? -Infinity);
+  return $$('data', now).filter(alert => Number(alert.dataset.since) > knownUntil(alert));
 }
 
 /**
@@ -283,34 +319,93 @@ function showNews(critical = '', changes = '') {
   say(text);
 }
 
-async function applyUpdate(update, rows) {
-  const parts = ['#standing', '#failing', '#sum', '#facets', '#size', '#more-suppressed', '[data-firing]', '[data-silences]', '#health'];
-  notingMoves(() => parts.forEach(part => putContent($(part), $(part, update))));
-  document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
-  if (!isWall && isCalm(document) && await renewCalmList()) return;
-
-  const critical = newCriticalText($('#critical'), $('#critical', update));
-  if (!isWall) return showNews(critical, notingMoves(() => updateInPlace(update, rows)));
-  $('#critical').replaceWith($('#critical', update));
-  if (critical) {
-    showNews(critical);
-    soundAlarm(critical);
-    clearTimeout(wallNewsTimer);
-    wallNewsTimer = setTimeout(showNews, WALL_NEWS_MS);
+/** Names the new critical alerts on a wall screen, for as long as they fire, and for WALL_NEWS_MS at most. */
+function showWallNews(update) {
+  const before = $('#critical'), now = $('#critical', update), added = newCriticalText(before, now);
+  before.replaceWith(now);
+  if (added) {
+    wallNews = { before, until: Date.now() + WALL_NEWS_MS };
+    soundAlarm(added);
   }
-  putContent($('#results'), $('#results', await currentPage()));
-  fitTiles();
+  showNews(Date.now() < wallNews?.until ? newCriticalText(wallNews.before, now) : '');
 }
 
-function followServer() {
-  const lost = $('#lost'), isPaused = () => !alertList.isConnected || (document.hidden && !isWall);
-  let freshAt = Date.now(), askedAt = 0, failure, version = '', stream, isRunning = false, runAgain = false;
+async function applyUpdate(update, rows) {
+  const parts = [...HEADER_PARTS, '#failing', '#sum', '#facets', '#size', '#more-suppressed'];
+  notingMoves(() => parts.forEach(part => putContent($(part), $(part, update))));
+  document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
+  if (isWall) {
+    showWallNews(update);
+    putContent($('#results'), $('#results', await currentPage()));
+    return fitTiles();
+  }
+
+  const mayRenew = isCalm(document) || $('[data-had-no-alert]', update);
+  if (mayRenew && await renewCalmList()) return;
+  showNews(newCriticalText($('#critical'), $('#critical', update)), notingMoves(() => updateInPlace(update, rows)));
+}
+
+/** The version of the last update of the list. The server sends no update if that is still current. */
+let listVersion = '';
+
+async function updateList() {
+  const url = new URL(alertList.dataset.live, location.href), rows = isWall ? [] : trackedRows();
+  url.searchParams.set('have', listVersion);
+  url.searchParams.set('groups', $$('.g').map(group => group.dataset.g).join('.'));
+  url.searchParams.set('rows', $$('.g').filter(group => hasAllRows(group, rows)).map(group => group.dataset.g).join('.'));
+  url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
+  const update = await fragment(url);
+  if (!update) return;
+  await applyUpdate(expectPart(update, '[data-version]'), rows);
+  // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
+  listVersion = isWall || isCalm(document) ? '' : $('[data-version]', update).dataset.version;
+}
+
+/** Gives the header the content that it has in `page`. Returns whether that has changed its text. */
+function putHeader(page) {
+  const text = () => HEADER_PARTS.map(part => $(part).textContent).join(), before = text();
+  // The fragment's links are relative to its own URL.
+  for (const link of $$('#health a', page)) link.href = at(link.getAttribute('href').replace(/^(\.\.?\/)+/, ''));
+  for (const part of HEADER_PARTS) putContent($(part), $(part, page));
+  return text() !== before;
+}
+
+/** Replaces the header, and the parts of the page that are marked `data-renewed`. A form in use stays as it is. */
+async function renewPage() {
+  const page = expectPart(await fragment(location.href), '[data-renewed]'), next = $$('[data-renewed]', page);
+  putHeader(page);
+  putContent($('.foot > span'), $('.foot > span', page));
+  $$('[data-renewed]').forEach((part, index) => $('form:focus-within', part) || putContent(part, next[index]));
+}
+
+/** Returns a function that updates the header of a page whose content stays, and makes the page say how old that is. */
+function ageingPage() {
+  // The editor would lose its input by a reload, so it renews its preview instead.
+  const notice = $('#ed') ? null : $('#old'), loadedAt = Date.now();
+  const showAge = hasChanged => {
+    if (hasChanged) dispatchEvent(new Event('headerchanged'));
+    if (!notice) return;
+    notice.hidden &&= !hasChanged && Date.now() - loadedAt < OLD_MS;
+    $('[data-age]', notice).textContent = ageText(loadedAt);
+  };
+  notice?.addEventListener('click', () => location.reload());
+  setInterval(showAge, 1000);
+  return async () => showAge(putHeader(expectPart(await fragment(at('ui/live?header=1')), '#health')));
+}
+
+/**
+ * Calls `requestUpdate` whenever the page may be out of date, and shows a banner while that fails. Only the list of
+ * alerts gets events, and the other pages poll.
+ */
+function followServer(requestUpdate) {
+  const lost = $('#lost'), isPaused = () => !lost.isConnected || (document.hidden && !isWall);
+  let freshAt = Date.now(), askedAt = alertList ? 0 : freshAt, failure, stream, isRunning = false, runAgain = false;
 
   function showFresh() {
     freshAt = Date.now();
     failure = null;
     if (!lost.hidden) notingMoves(() => { lost.hidden = true; });
-    $('[data-live-at]').textContent = 'live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' });
+    $('[data-live-at]')?.replaceChildren('live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' }));
   }
 
   /** Shows the banner if the page is out of date. A page that was paused first gets the time for one request. */
@@ -322,20 +417,6 @@ function followServer() {
     $('[data-age]', lost).textContent = ageText(freshAt);
     $('[data-signed-out]', lost).hidden = !failure?.isSignedOut;
     $('[data-no-answer]', lost).hidden = !!failure?.isSignedOut;
-  }
-
-  async function requestUpdate() {
-    const url = new URL(alertList.dataset.live, location.href), rows = isWall ? [] : trackedRows();
-    url.searchParams.set('have', version);
-    url.searchParams.set('groups', $$('.g').map(group => group.dataset.g).join('.'));
-    url.searchParams.set('rows', $$('.g').filter(group => hasAllRows(group, rows)).map(group => group.dataset.g).join('.'));
-    url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
-    const update = await fragment(url);
-    if (!update) return;
-    if (!$('[data-version]', update)) throw Object.assign(new Error('another page'), { isSignedOut: !!$('form', update) });
-    await applyUpdate(update, rows);
-    // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
-    version = isWall || isCalm(document) ? '' : $('[data-version]', update).dataset.version;
   }
 
   // One request at a time, so that an older answer never replaces a newer one.
@@ -356,7 +437,7 @@ function followServer() {
 
   // Browsers limit connections, so a paused page closes its stream.
   function listen() {
-    if (isPaused()) { stream?.close(); stream = null; return; }
+    if (!alertList || isPaused()) { stream?.close(); stream = null; return; }
     stream ??= Object.assign(new EventSource(at('ui/stream')), {
       onmessage: event => {
         // The random delay spreads the requests of many pages.
@@ -399,5 +480,7 @@ if (alertList) {
     if (newsButton.matches('.critical')) location.href = tools.dataset.view;
     else location.reload();
   });
-  followServer();
 }
+
+if (alertList) followServer(updateList);
+else followServer($('[data-renewed]') ? renewPage : ageingPage());

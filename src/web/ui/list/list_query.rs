@@ -95,7 +95,7 @@ impl SortKey {
         SortKey { rank, age, name, id: id.0 }
     }
 
-    fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.splitn(4, '.');
         let mut next = || parts.next();
 

@@ -17,7 +17,7 @@ use super::{
     writer::RowWriter,
 };
 use crate::{
-    alert::matcher::MatchOp,
+    alert::{Alert, Labels, matcher::MatchOp},
     web::ui::{
         html::{
             Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, html, is_web_url, join, label, listing,
@@ -144,7 +144,7 @@ pub struct RowView {
 
 impl RowView {
     pub fn runbook(&self) -> Option<&str> {
-        self.links.iter().find(|(text, _)| matches!(*text, "Runbook" | "Playbook")).map(|(_, url)| url.as_str())
+        runbook(&self.links)
     }
 }
 
@@ -333,10 +333,7 @@ impl RowWriter<'_> {
         let plain_title = values.fold(alert.name().to_owned(), |title, value| format!("{title} {value}"));
         let reason = if state == AlertState::Active { None } else { self.reason(member) };
 
-        let (mut links, others) = text.body(&content.annotations);
-        if is_web_url(&content.generator_url) {
-            links.push(("Source", content.generator_url.to_string()));
-        }
+        let (links, others) = body(&text, &content);
 
         RowView {
             id: member.id().to_string(),
@@ -366,6 +363,20 @@ impl RowWriter<'_> {
             links,
         }
     }
+}
+
+/// Returns the links and the other annotations that the opened row of `alert` shows below its `text`.
+pub fn body(text: &RowText, alert: &Alert) -> (Vec<(&'static str, String)>, Labels) {
+    let (mut links, others) = text.body(&alert.annotations);
+    if is_web_url(&alert.generator_url) {
+        links.push(("Source", alert.generator_url.to_string()));
+    }
+    (links, others)
+}
+
+/// Returns the URL of the runbook among `links`, which are texts with their URLs.
+pub fn runbook<'l>(links: &'l [(&str, String)]) -> Option<&'l str> {
+    links.iter().find(|(text, _)| matches!(*text, "Runbook" | "Playbook")).map(|(_, url)| url.as_str())
 }
 
 /// Returns the text of the link from a group to the table view. `alerts` is the number of its alerts that have no row.

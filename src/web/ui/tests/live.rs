@@ -117,3 +117,27 @@ async fn a_stream_announces_changes_and_does_not_count_against_the_concurrency_l
     assert_eq!(event().await, "data: still\n\n");
     assert!(browser.page("/alerts").await.contains("<h1>1 firing</h1>"), "the one place is free");
 }
+
+#[tokio::test]
+async fn alerts_that_move_up_from_the_next_page_are_not_reported_as_new() {
+    for (view, mark) in [("", "data-g"), ("&view=flat", "data-a")] {
+        let browser = Browser::new();
+        let alert = |name: &str| serde_json::json!({"labels": {"alertname": name}, "startsAt": "2020-01-01T00:00:00Z"});
+        let mut alerts: Vec<_> = (0..60).map(|n| alert(&format!("B{n:02}"))).collect();
+        browser.post_alerts(&serde_json::json!(alerts).to_string()).await;
+        let before = browser.page(&format!("/alerts?sort=name{view}")).await;
+
+        alerts.truncate(3);
+        for alert in &mut alerts {
+            alert["endsAt"] = "2020-01-01T01:00:00Z".into();
+        }
+        alerts.push(alert("A"));
+        browser.post_alerts(&serde_json::json!(alerts).to_string()).await;
+
+        let fragment = browser.page(&live(&before, &before)).await;
+        let shown = ids(&before, mark);
+        let added = ids(&fragment, mark).into_iter().filter(|id| !shown.contains(id));
+        let are_new = added.map(|id| !item(&fragment, mark, &id).unwrap().starts_with(" data-off"));
+        assert_eq!(Vec::from_iter(are_new), [true, false, false], "{fragment}");
+    }
+}
