@@ -154,3 +154,16 @@ fn a_list_says_that_its_node_has_returned_without_alerts() {
     wait_for("the note", LIMIT, || window.find(".verdict", "No alert has reached this node yet"));
     assert!(window.all(".g").is_empty());
 }
+
+#[test]
+fn a_link_of_alertmanager_needs_no_slash_after_the_hash() {
+    let Some(driver) = Driver::shared() else { return };
+    let dir = dir_with(CONFIG);
+    let server = Server::start(dir.path(), &[]);
+    let window = driver.open(DESKTOP);
+
+    window.go(&format!("http://{}#silences/new?filter={{alertname%3D\"QueueFull\"}}", server.address));
+    window.see_text("#rows", "QueueFull");
+    window.go(&format!("http://{}/status#receivers", server.address));
+    assert!(window.url().ends_with("/status#receivers"));
+}

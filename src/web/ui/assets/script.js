@@ -22,7 +22,7 @@ async function fragment(url) {
 
 // ---- 1. bookmarks of Alertmanager's pages: "/#/alerts?…" lives behind the hash, so only the browser can see it ----
 function fromOldHash(hash) {
-  const m = /^#\/(alerts|silences|status|settings)?(\/new|\/[\w-]+(?:\/edit)?)?\/?(?:\?(.*))?$/.exec(hash);
+  const m = /^#\/?(alerts|silences|status|settings)?(\/new|\/[\w-]+(?:\/edit)?)?\/?(?:\?(.*))?$/.exec(hash);
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
   const old = new URLSearchParams(m[3] || ''), now = new URLSearchParams(), page = m[1] || 'alerts', rest = page === 'silences' ? m[2] || '' : '';
   const whole = (old.get('filter') || '').trim(), matcher = /(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g;
