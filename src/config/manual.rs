@@ -1,4 +1,4 @@
-//! Checks docs/reference.md against the declared keys, their types and their defaults.
+//! Checks docs/reference/configuration.md against the declared keys, their types and their defaults.
 
 use super::schema::top::File;
 use crate::go::yaml::{
@@ -43,7 +43,8 @@ fn default_in_words(rust: &str, default: &Doc) -> String {
 
 #[test]
 fn the_reference_has_every_key_with_its_type_and_default() {
-    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference.md")).unwrap();
+    let page =
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/configuration.md")).unwrap();
     let mut blocks = Blocks::new();
     File::describe(&mut blocks);
 

@@ -550,7 +550,7 @@ fn a_syntax_error_does_not_quote_a_secret_url() {
 #[tokio::test(start_paused = true)]
 async fn the_manual_has_every_function_with_a_true_example() {
     let templates = shipped().with_clock(Clock::simulated(notification().now));
-    let page = include_str!("../../docs/templates.md");
+    let page = include_str!("../../docs/reference/templates.md");
     let row = regex::Regex::new(r"(?m)^\| `(\w+)` \| .+ \| `(\{\{.+\}\})` \| `(.+)` \|$").unwrap();
     for (_, [name, example, result]) in row.captures_iter(page).map(|found| found.extract()) {
         assert!(super::functions::is_known(name) && example.contains(name), "{name}");
@@ -600,7 +600,7 @@ fn only_a_member_of_the_alerts_counts_as_a_use_of_new() {
 
 #[test]
 fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
-    let mut blocks = include_str!("../../docs/templates.md").split("```");
+    let mut blocks = include_str!("../../docs/reference/templates.md").split("```");
     let recipe = blocks.find(|block| block.contains(r#"define "changes""#)).unwrap();
     let templates = Templates::from_texts([("changes.tmpl", recipe)]).unwrap();
 

@@ -190,8 +190,8 @@ def operation(system):
     configure(system)
     system.check_state()
     system.run(manual("debian.md", "journalctl"), "Listening on")
-    system.run(manual("api.md", "decisions").replace("Hello", "SilencedAlert0"), next(iter(system.silences)))
-    system.run("cd /etc/alertmanager\n" + manual("carillonctl.md", "alert query") + "\ncat s.json", "new disks")
+    system.run(manual("reference/api.md", "decisions").replace("Hello", "SilencedAlert0"), next(iter(system.silences)))
+    system.run("cd /etc/alertmanager\n" + manual("reference/carillonctl.md", "alert query") + "\ncat s.json", "new disks")
 
     system.run("echo typo >> /etc/alertmanager/alertmanager.yml; systemctl reload carillon")
     wait_for("the status shows the failure", lambda: re.search("Status:.*(fail|not)", system.run("systemctl status carillon")))

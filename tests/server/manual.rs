@@ -32,7 +32,7 @@ fn read(path: &str) -> String {
 
 /// The paths of the manual's pages.
 fn pages() -> impl Iterator<Item = String> {
-    ["docs", "docs/developing"].into_iter().flat_map(|folder| {
+    ["docs", "docs/reference", "docs/developing"].into_iter().flat_map(|folder| {
         let entries = fs::read_dir(Path::new(ROOT).join(folder)).unwrap().map(Result::unwrap);
         entries
             .filter(|entry| entry.path().is_file())
@@ -119,7 +119,7 @@ fn a_first_node_notifies_and_explains_it() {
     wait_for("the receiver prints the alert", TIMEOUT, || {
         fs::read_to_string(dir.join("received")).ok().filter(|text| text.contains(r#""alertname":"Hello""#))
     });
-    let query = localize(block_with("docs/api.md", "decisions"));
+    let query = localize(block_with("docs/reference/api.md", "decisions"));
     wait_for("the decision is listed", TIMEOUT, || run(dir, &query).contains(r#""result":"notified""#).then_some(()));
 
     let Some(prometheus) = crate::support::peer("prometheus") else { return };
@@ -160,7 +160,8 @@ fn the_configuration_of_the_routing_page_passes_its_tests() {
 fn the_examples_of_carillonctl_work() {
     let dir = dir_with(&read("config/minimal.yml"));
     let server = Server::start(dir.path(), &[]);
-    let examples = block_with("docs/carillonctl.md", "alert query").replace("localhost:9093", &server.address);
+    let examples =
+        block_with("docs/reference/carillonctl.md", "alert query").replace("localhost:9093", &server.address);
     assert!(run(dir.path(), &examples).contains("operators"));
     assert!(fs::read_to_string(dir.path().join("s.json")).unwrap().contains("new disks"));
 }
@@ -173,7 +174,7 @@ fn a_configuration_is_checked_and_reloaded() {
     let dir = dir_with(&read("config/minimal.yml"));
     let server = Server::start(dir.path(), &[]);
     fs::write(dir.path().join("alertmanager.yml"), read("config/first-steps.yml")).unwrap();
-    run(dir.path(), &block_with("docs/configure.md", "/-/reload").replace("localhost:9093", &server.address));
+    run(dir.path(), &block_with("docs/reference/configure.md", "/-/reload").replace("localhost:9093", &server.address));
     assert_eq!(server.get("/api/v2/receivers")[0]["name"], "try-out");
 }
 
@@ -209,7 +210,7 @@ fn all_command_lines_are_valid() {
 
 #[test]
 fn the_reference_lists_every_flag() {
-    let page = read("docs/flags.md");
+    let page = read("docs/reference/server.md");
     for flag in run(Path::new(ROOT), "carillon --completion-bash").lines() {
         assert!(page.contains(&format!("`{flag}`")), "{flag}");
     }

@@ -671,7 +671,8 @@ mod tests {
 
     #[test]
     fn the_flags_that_block_a_rollback_are_those_that_the_manual_marks() {
-        let rows = include_str!("../../../docs/flags.md").lines().filter_map(|row| row.strip_prefix("| `--"));
+        let rows =
+            include_str!("../../../docs/reference/server.md").lines().filter_map(|row| row.strip_prefix("| `--"));
         let marked: Vec<&str> = rows.filter_map(|row| Some(row.split_once("` **+**")?.0)).collect();
         assert_eq!(marked, OWN_FLAGS);
     }

@@ -1,4 +1,4 @@
-//! Chooses the addresses to listen on and to advertise to peers (docs/flags.md). No I/O.
+//! Chooses the addresses to listen on and to advertise to peers (docs/reference/server.md). No I/O.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 

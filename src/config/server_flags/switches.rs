@@ -79,7 +79,7 @@ mod tests {
 
     #[test]
     fn only_the_switches_that_the_manual_marks_as_own_take_a_value() {
-        let manual = include_str!("../../../docs/flags.md");
+        let manual = include_str!("../../../docs/reference/server.md");
 
         for name in FLAGS.iter().filter(|flag| matches!(flag.kind, Kind::Bool(_))).map(|flag| flag.name) {
             let is_own = manual.contains(&format!("`--{name}` **+**"));

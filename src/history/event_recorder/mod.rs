@@ -1,5 +1,5 @@
 //! Alertmanager's event recorder: writes events to the outputs of the section `event_recorder`
-//! (docs/event-recorder.md).
+//! (docs/reference/event-recorder.md).
 //!
 //! Other modules call [`Events::record`]. That costs nothing without outputs, and never waits: an event that does not
 //! fit into the queue is dropped and counted. One task encodes events and passes them to the outputs: files and

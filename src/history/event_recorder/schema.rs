@@ -1,4 +1,4 @@
-//! Encodes events as Alertmanager's protobuf messages, in either of its two schemas (docs/event-recorder.md).
+//! Encodes events as Alertmanager's protobuf messages, in either of its two schemas (docs/reference/event-recorder.md).
 
 use std::collections::HashMap;
 

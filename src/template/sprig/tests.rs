@@ -1,4 +1,4 @@
-//! Tests the edge cases of Sprig's functions. Another test checks the examples in docs/templates.md.
+//! Tests the edge cases of Sprig's functions. Another test checks the examples in docs/reference/templates.md.
 
 use crate::template::tests::{html, text};
 

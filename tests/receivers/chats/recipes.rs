@@ -66,7 +66,7 @@ async fn each_recipe_has_the_labels_of_the_sample_alerts() {
         let vendor = Vendor::start(move |_| answer.clone()).await;
         let address = vendor.address.to_string();
         let integration = match name {
-            "changes" => with_template(include_str!("../../../docs/templates.md"), name, &address),
+            "changes" => with_template(include_str!("../../../docs/reference/templates.md"), name, &address),
             "lines" => with_template(include_str!("../../../docs/routing.md"), name, &address),
             _ => example(name, &address),
         };

@@ -19,7 +19,7 @@ check("slack-defaults" in text, "an unknown anchor is named, as by amtool: " + t
 text = says(GOOD + "recievers: []\n", "check-config", file)
 check("in type the configuration" not in text, "an unknown top-level key gives a sentence: " + text.splitlines()[1].strip())
 text = says(GOOD, "check-config", "--cluster.nodes=3", file)
-check("30s" not in text, "the last of three nodes waits 4 s (docs/flags.md), not 30 s: " + "".join(l for l in text.splitlines() if "30s" in l))
+check("30s" not in text, "the last of three nodes waits 4 s (docs/reference/server.md), not 30 s: " + "".join(l for l in text.splitlines() if "30s" in l))
 clean = "Warning" not in says(GOOD, "check-config", file)
 text = says(GOOD, "migrate", f"--config.file={file}", f"--storage.path={ROOT}/data")
 check(not (clean and "prints warnings about this file" in text), "migrate does not announce warnings for a file that has none")

@@ -105,8 +105,10 @@ impl Notified {
 
 #[test]
 fn each_switch_has_its_row_in_the_manual() {
-    let page =
-        concat!(include_str!("../../../docs/differences.md"), include_str!("../../../docs/small-differences.md"));
+    let page = concat!(
+        include_str!("../../../docs/differences.md"),
+        include_str!("../../../docs/reference/small-differences.md")
+    );
     for (difference, subject) in ROWS.into_iter().chain(RARE_ROWS) {
         assert!(page.contains(&format!("\n| {subject} |")), "{difference:?}");
     }
