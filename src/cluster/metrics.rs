@@ -1,4 +1,4 @@
-//! The cluster's metrics, with Alertmanager's names (docs/reference/alertmanager-metrics.md).
+//! The cluster's metrics, with Alertmanager's names (docs/reference/metrics.md).
 
 use prometheus::{
     Gauge, GaugeVec, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts,

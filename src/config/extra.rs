@@ -1,5 +1,5 @@
 //! `--config.extra-file`: a second file for the keys that only Carillon has, which other tools would refuse in the main
-//! file (docs/reference/configure.md).
+//! file (docs/reference/server.md).
 
 use std::{
     collections::{HashMap, HashSet},

@@ -174,7 +174,7 @@ fn a_configuration_is_checked_and_reloaded() {
     let dir = dir_with(&read("config/minimal.yml"));
     let server = Server::start(dir.path(), &[]);
     fs::write(dir.path().join("alertmanager.yml"), read("config/first-steps.yml")).unwrap();
-    run(dir.path(), &block_with("docs/reference/configure.md", "/-/reload").replace("localhost:9093", &server.address));
+    run(dir.path(), &block_with("docs/reference/server.md", "/-/reload").replace("localhost:9093", &server.address));
     assert_eq!(server.get("/api/v2/receivers")[0]["name"], "try-out");
 }
 

@@ -101,7 +101,7 @@ fn an_eviction_at_the_memory_limit_is_logged() {
 fn every_limit_of_the_manual_is_counted_from_zero() {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);
-    let (_, table) = include_str!("../../docs/reference/metrics-and-limits.md").split_once("| `limit` |").unwrap();
+    let (_, table) = include_str!("../../docs/reference/limits.md").split_once("| `limit` |").unwrap();
     let limits: Vec<&str> = table.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()).collect();
 
     assert!(limits.len() > 10, "{limits:?}");

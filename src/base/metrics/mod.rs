@@ -1,4 +1,4 @@
-//! All metrics of the program, under Alertmanager's names (docs/reference/alertmanager-metrics.md).
+//! All metrics of the program, under Alertmanager's names (docs/reference/metrics.md).
 //!
 //! Modules get an `Arc<Metrics>` and update the fields that concern them. A field is named like its metric without the
 //! `alertmanager_` prefix. Values that must be computed (silences by state) are refreshed by a hook before each scrape.
