@@ -600,8 +600,7 @@ fn only_a_member_of_the_alerts_counts_as_a_use_of_new() {
 
 #[test]
 fn the_manuals_recipe_says_what_has_changed_and_lists_all_in_a_reminder() {
-    let mut blocks = include_str!("../../docs/reference/templates.md").split("```");
-    let recipe = blocks.find(|block| block.contains(r#"define "changes""#)).unwrap();
+    let recipe = include_str!("../../config/changes.tmpl");
     let templates = Templates::from_texts([("changes.tmpl", recipe)]).unwrap();
 
     let a = r#"{"status": "firing", "labels": {"alertname": "Down", "instance": "a"}}"#;

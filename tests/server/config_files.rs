@@ -17,6 +17,8 @@ fn every_file_in_config_loads_without_a_warning() {
             // `carillonctl test` runs them among the unit tests.
             Some("yml") if path.to_string_lossy().ends_with(".test.yml") => {}
             Some("yml") => loads(&path),
+            // The unit tests of templates render it.
+            Some("tmpl") => {}
             Some("flags") => is_accepted(&path),
             other => panic!("{path:?}: what is a {other:?}?"),
         }

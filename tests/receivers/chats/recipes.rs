@@ -39,10 +39,10 @@ fn notifications(sample: &Sample) -> Vec<Notification> {
     groups.into_iter().map(notification).collect()
 }
 
-/// A Slack integration that sends the template `name` of a page.
+/// A Slack integration that sends the template `name` of a page or a file.
 fn with_template(page: &str, name: &str, address: &str) -> String {
     let start = page.find(&format!("{{{{ define \"{name}\" }}}}")).unwrap();
-    let (definition, _) = page[start..].split_once("\n```").unwrap();
+    let definition = page[start..].split("\n```").next().unwrap();
     let text = json!(format!("{definition}{{{{ template `{name}` . }}}}"));
     format!("slack_configs: [{{api_url: 'http://{address}/', text: {text}}}]")
 }
@@ -66,7 +66,7 @@ async fn each_recipe_has_the_labels_of_the_sample_alerts() {
         let vendor = Vendor::start(move |_| answer.clone()).await;
         let address = vendor.address.to_string();
         let integration = match name {
-            "changes" => with_template(include_str!("../../../docs/reference/templates.md"), name, &address),
+            "changes" => with_template(include_str!("../../../config/changes.tmpl"), name, &address),
             "lines" => with_template(include_str!("../../../docs/routing.md"), name, &address),
             _ => example(name, &address),
         };
