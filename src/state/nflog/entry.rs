@@ -121,6 +121,12 @@ impl LogEntry {
         statuses.any(|(by, answered_at)| by == node_hash && answered_at >= since)
     }
 
+    /// Whether the receiver has accepted a notification with a firing alert after `at`.
+    #[must_use]
+    pub fn has_firing_after(&self, at: Time) -> bool {
+        self.history.iter().filter_map(|(_, history)| history.fired).any(|fired| fired.answered_at > at)
+    }
+
     /// Whether the receiver may believe that at least one alert of the group is firing, judging by the notifications
     /// that it was sent.
     #[must_use]

@@ -178,6 +178,27 @@ async fn the_remainder_of_a_message_is_replaced_when_another_node_sends_the_next
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_end_that_is_only_logged_replaces_no_remainder() {
+    const WITHOUT_ENDS: &str = "
+route: {receiver: team, group_by: [alertname], group_wait: 10s, group_interval: 5s}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/', send_resolved: false}]}]
+";
+
+    let world = at_flush(WITHOUT_ENDS, &ALL, Behaviour::TakePart).await;
+    let are_replaced = || world.pager.remainders.lock().unwrap().iter().map(|test| test()).collect::<Vec<_>>();
+    world.pass(1.0).await;
+    world.resolve(&ALL, "a");
+    world.pass(20.0).await;
+    assert_eq!(are_replaced(), [false]);
+
+    world.fire(&ALL, "a");
+    world.pass(12.0).await;
+    world.resolve(&ALL, "a");
+    world.pass(20.0).await;
+    assert_eq!(are_replaced(), [true, false]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_first_attempt_respects_a_silence_that_comes_in_a_peers_answer() {
     let world = World::named(["n0", "n1", "n2"], RARE_FLUSHES, [0; 3]).await;
     let silences = || world.node(0).silences.counts(world.clock.now()).active;
