@@ -165,7 +165,7 @@ impl Joining<'_> {
     }
 
     fn first_onset(&self) -> Onset {
-        Onset { starts_at: self.alert.starts_at, accepted_at: self.alert.accepted_at }
+        Onset::of(&self.alert)
     }
 
     fn kind(&self, new: &Member, known: Option<&Member>) -> JoinedAs {

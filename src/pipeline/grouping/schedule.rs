@@ -10,6 +10,7 @@ use std::time::Duration;
 use chrono::TimeDelta;
 
 use crate::{
+    alert::Alert,
     base::{
         clock::{Time, delta},
         durations::{CLOCK_ERROR, PAUSE_MISSES_FLUSHES, SAME_FLUSH},
@@ -38,6 +39,7 @@ pub struct Schedule {
     /// When the group got its first alert.
     began_at: Time,
     flushed_at: Option<Time>,
+    reloaded_at: Option<Time>,
 }
 
 /// What the arrival of an alert means for its group's flush times.
@@ -71,6 +73,10 @@ pub struct Onset {
 }
 
 impl Onset {
+    pub fn of(alert: &Alert) -> Self {
+        Onset { starts_at: alert.starts_at, accepted_at: alert.accepted_at }
+    }
+
     /// Returns the time of the first flush for a group that begins with this alert. An alert that has fired for longer
     /// than `group_wait` is flushed at once.
     pub fn first_tick(self, group_wait: Duration, now: Time) -> Time {
@@ -86,7 +92,15 @@ impl Schedule {
     /// Creates the schedule of a new group that is first flushed at `first_tick`. Notifications from before `now` may
     /// count as this group's, because a peer may have created the group earlier.
     pub fn new(first_tick: Time, now: Time) -> Self {
-        Schedule { next: first_tick, anchor: first_tick, last_tick: now, since: None, began_at: now, flushed_at: None }
+        Schedule {
+            next: first_tick,
+            anchor: first_tick,
+            last_tick: now,
+            since: None,
+            began_at: now,
+            flushed_at: None,
+            reloaded_at: None,
+        }
     }
 
     /// Creates the schedule of a group that waits for `group_wait` again, and ignores all notifications from before
@@ -207,12 +221,21 @@ impl Schedule {
 
     /// Schedules an immediate flush after a reload, as Alertmanager does, unless the group is still in its
     /// `group_wait`. With `has_new_interval`, the later flushes count from `now`.
-    pub fn reloaded(&mut self, has_new_interval: bool, now: Time) {
+    ///
+    /// If the previous reload was less than `group_wait` ago, the flush waits for `newest_tick`, at which the group's
+    /// newest alert has had its `group_wait`. Alertmanager may wait that long too, since it lets a random alert decide.
+    /// Otherwise a busy group would send a message at each of many reloads.
+    pub fn reloaded(&mut self, has_new_interval: bool, group_wait: Duration, newest_tick: Time, now: Time) {
+        let previous = self.reloaded_at.replace(now);
         if self.flushed_at.is_none() {
             return;
         }
 
-        self.next = now;
+        if !has_new_interval && previous.is_some_and(|at| now - at < delta(group_wait)) {
+            self.add_flush(newest_tick);
+        } else {
+            self.next = now;
+        }
         self.since = Some(now);
         if has_new_interval {
             self.anchor = now;
@@ -321,7 +344,7 @@ mod tests {
     fn a_reload_adds_a_flush_and_only_a_new_interval_moves_the_later_ones() {
         for (has_new_interval, next) in [(false, 330.0), (true, 400.0)] {
             let mut schedule = flushed(30.0, 30.0);
-            schedule.reloaded(has_new_interval, at(100.0));
+            schedule.reloaded(has_new_interval, Duration::from_secs(30), at(120.0), at(100.0));
             assert_eq!(schedule.next(), at(100.0));
             schedule.flushed(INTERVAL, at(100.0));
             assert_eq!(schedule.next(), at(next));

@@ -244,6 +244,24 @@ async fn a_reload_leaves_an_unchanged_group_its_schedule() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_a_reload_soon_after_another_lets_new_alerts_wait_for_group_wait() {
+    let setup = Setup::new(30.0, 300.0, 3600.0);
+    let mut w = World::new(setup.clone());
+    w.fire(&["a"]);
+    for (second, name) in [(40.0, "b"), (45.0, "c"), (50.0, "d"), (60.0, "e"), (120.0, "f")] {
+        w.at(second).await;
+        w.fire(&[name]);
+        w.at(second + 1.0).await;
+        w.reload(setup.clone());
+    }
+
+    w.at(400.0).await;
+    let expected =
+        ["41.0 new alerts added: a b", "75.0 new alerts added: a b c d e", "121.0 new alerts added: a b c d e f"];
+    assert_eq!(w.hook(0).accepted()[1..], expected);
+}
+
+#[tokio::test(start_paused = true)]
 async fn at_a_reload_an_alert_that_fires_longer_than_group_wait_waits_no_longer() {
     let setup = Setup::new(60.0, 300.0, 3600.0);
     let mut w = World::new(setup.clone());
