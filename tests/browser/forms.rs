@@ -22,6 +22,7 @@ fn forms_act_once_and_survive_back() {
         the_editor_saves_what_it_shows_after_back,
         the_editor_keeps_added_lines_through_an_error_and_a_reload,
         back_to_an_editor_does_not_take_back_a_later_change,
+        back_from_a_saved_edit_can_correct_it,
         extend_end_and_undo_act_once,
         skip_acts_once,
         acknowledge_and_hand_back_act_once,
@@ -120,6 +121,19 @@ fn back_to_an_editor_does_not_take_back_a_later_change(night: &Night<'_>) {
     w.see_text("#done", "Silence changed");
     let saved = only(night, "active");
     assert_eq!((&saved["endsAt"], &saved["comment"]), (&extended["endsAt"], &json!("migration, part 2")));
+}
+
+fn back_from_a_saved_edit_can_correct_it(night: &Night<'_>) {
+    let w = night.window;
+    night.go(&format!("/silences/{}/edit", night.silence("cart-1")));
+    for comment in ["wrong", "migration"] {
+        w.clear("#cm");
+        w.type_into("#cm", comment);
+        w.click_on(SAVE);
+        w.see_text("#done", "Silence changed");
+        assert_eq!(only(night, "active")["comment"], comment);
+        w.back();
+    }
 }
 
 fn extend_end_and_undo_act_once(night: &Night<'_>) {

@@ -97,7 +97,11 @@ function showLine(line) {
 // lines, and would change the fields behind the preview's back.
 function keepDraft(form) {
   let timer;
-  const save = () => history.replaceState({ draft: String(new URLSearchParams(new FormData(form))) }, '', url());
+  function save(event) {
+    clearTimeout(timer);
+    const draft = String(new URLSearchParams(new FormData(form)));
+    history.replaceState({ draft, isSent: event?.type === 'submit' }, '', url());
+  }
   // Back requests the URL of a posted form with GET, which then has to name the selected alerts.
   function url() {
     const url = new URL(location.href);
@@ -151,7 +155,9 @@ function restoreAnnotations(form, draft) {
 // if the silence has changed since.
 function restoreDraft(form) {
   if (!history.state?.draft || $('#errors')) return false;
-  const draft = new URLSearchParams(history.state.draft);
+  const draft = new URLSearchParams(history.state.draft), version = form.elements.version.value;
+  // After Back from a saved edit, the page shows that edit, and the old version would make it a conflict with itself.
+  if (history.state.isSent && version && version !== draft.get('version')) return false;
   restoreLines(form, draft);
   restoreAnnotations(form, draft);
   for (const box of $$('[name=d], [name=repeat], [name=sure]', form)) box.checked = draft.get(box.name) === box.value;

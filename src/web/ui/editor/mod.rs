@@ -191,18 +191,17 @@ pub async fn save(
         return confirmation(cx, &subject, &form, change, &saving::with_next(silences, id));
     }
 
-    let conflict = conflict::catch_up(request, &subject, &mut form);
-    let draft = form.draft(cx, dispatcher, &subject);
-    if let Some(conflict) = conflict {
-        return match (subject.silence(), draft) {
-            (Some(stored), Ok(draft)) if conflict::is_saved(&draft, stored) => {
-                confirmation(cx, &subject, &form, Change::Edited, std::slice::from_ref(&stored.id))
-            }
-            _ => form_page(cx, dispatcher, &subject, form, vec![conflict], StatusCode::CONFLICT),
+    // Compare before catching up, which would replace a value that the user has set back to its former text.
+    let saved_before = (subject.silence())
+        .filter(|stored| form.draft(cx, dispatcher, &subject).is_ok_and(|sent| conflict::is_saved(&sent, stored)));
+    if let Some(conflict) = conflict::catch_up(request, &subject, &mut form) {
+        return match saved_before {
+            Some(stored) => confirmation(cx, &subject, &form, Change::Edited, std::slice::from_ref(&stored.id)),
+            None => form_page(cx, dispatcher, &subject, form, vec![conflict], StatusCode::CONFLICT),
         };
     }
 
-    let draft = match draft {
+    let draft = match form.draft(cx, dispatcher, &subject) {
         Ok(draft) => draft,
         Err(errors) => {
             return form_page(cx, dispatcher, &subject, form, errors, StatusCode::UNPROCESSABLE_ENTITY);

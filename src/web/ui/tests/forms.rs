@@ -212,6 +212,16 @@ async fn an_open_editor_keeps_both_the_input_and_a_change_made_meanwhile() {
 }
 
 #[tokio::test]
+async fn an_old_form_that_sets_a_value_back_is_not_confirmed_without_being_saved() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("comment", "wrong")]);
+    open.send(&browser).await;
+
+    assert_eq!(open.with(&[("comment", "patching")]).send(&browser).await.status, 409);
+}
+
+#[tokio::test]
 async fn an_open_editor_does_not_bring_back_a_silence_that_was_ended() {
     let browser = Browser::new();
     create(&browser, &[]).await;
