@@ -42,6 +42,13 @@ pub(crate) fn api_with(config: &str, flag: &str) -> Arc<Api> {
     api_of(machine(MemoryDisk::new(), config), ClusterStatus::default(), flag)
 }
 
+/// Builds an API whose wall clock follows tokio's paused time.
+pub(crate) fn simulated_api(config: &str) -> Arc<Api> {
+    let clock = Clock::simulated("2030-01-01T00:00:00Z".parse().unwrap());
+    let config = config.to_owned();
+    api_of(Machine::in_memory(clock, 1, MemoryDisk::new(), move || config.clone()), ClusterStatus::default(), "")
+}
+
 fn machine(disk: MemoryDisk, config: &str) -> Machine {
     let config = config.to_owned();
     Machine::in_memory(Clock::system(), 1, disk, move || config.clone())

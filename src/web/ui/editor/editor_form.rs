@@ -14,7 +14,7 @@ use crate::{
     base::clock::{Time, delta},
     go::text::format_prometheus_duration,
     pipeline::dispatch::Dispatcher,
-    state::silence::{ACK_PREFIX, Draft, Schedule, Silence, State},
+    state::silence::{ACK_PREFIX, Draft, Schedule, Silence},
     web::ui::{
         address::Pairs,
         changes::{
@@ -287,7 +287,7 @@ impl Form {
     fn full_comment(&self, subject: &Subject, schedule: Option<Schedule>) -> String {
         let text = untouched::text(&self.comment, subject.comment());
         match (subject, schedule) {
-            (Subject::Edit(old, _) | Subject::Running(old, _), _)
+            (Subject::Edit(old) | Subject::Running(old, _), _)
                 if schedule == subject.schedule() && subject.comment() == Some(&*text) =>
             {
                 old.comment.to_string()
@@ -334,9 +334,7 @@ impl Form {
 
         if subject.silence().is_some() {
             form.set_end(time, silence.ends_at);
-            if matches!(subject, Subject::Edit(_, State::Pending)) {
-                form.starts = time.field(silence.starts_at);
-            }
+            form.starts = time.field(silence.starts_at);
             return form;
         }
 

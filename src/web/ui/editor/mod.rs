@@ -93,7 +93,7 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
             selection::limit_to_rights(cx, &mut form.lines);
             form
         }
-        Subject::Edit(silence, _) | Subject::Running(silence, _) => {
+        Subject::Edit(silence) | Subject::Running(silence, _) => {
             let mut form = Form::of(request, &subject, silence);
             form.version = conflict::version(&form);
             form.extend(request, silence);

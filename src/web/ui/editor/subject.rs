@@ -10,7 +10,7 @@ use crate::{
 pub enum Subject {
     New,
     /// An existing silence that is active or pending.
-    Edit(Arc<Silence>, State),
+    Edit(Arc<Silence>),
     /// The running window of a series, and the id of the pending silence that continues the series.
     Running(Arc<Silence>, SilenceId),
     /// A copy of an expired silence.
@@ -30,14 +30,14 @@ impl Subject {
         }
         Some(match saving::next_window(silences, &silence) {
             Some(next) => Subject::Running(silence, next),
-            None => Subject::Edit(silence, state),
+            None => Subject::Edit(silence),
         })
     }
 
     /// The silence that the form was filled in from.
     pub fn source(&self) -> Option<&Silence> {
         match self {
-            Subject::Edit(silence, _) | Subject::Running(silence, _) | Subject::Again(silence) => Some(silence),
+            Subject::Edit(silence) | Subject::Running(silence, _) | Subject::Again(silence) => Some(silence),
             Subject::New => None,
         }
     }
@@ -45,7 +45,7 @@ impl Subject {
     /// Returns the existing silence that saving changes, or `None` if saving creates a new one.
     pub fn silence(&self) -> Option<&Silence> {
         match self {
-            Subject::Edit(silence, _) | Subject::Running(silence, _) => Some(silence),
+            Subject::Edit(silence) | Subject::Running(silence, _) => Some(silence),
             Subject::New | Subject::Again(_) => None,
         }
     }

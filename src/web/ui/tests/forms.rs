@@ -12,8 +12,8 @@ use crate::{
     base::clock::Time,
     state::silence::{Query, Silence, Silences},
     web::{
-        api::{ReceiverTests, TestAttempt, TestOutcome, TestReceiver, TestReport},
-        ui::testing::Reply,
+        api::{ReceiverTests, TestAttempt, TestOutcome, TestReceiver, TestReport, testing::simulated_api},
+        ui::testing::{CONFIG, Reply},
     },
 };
 
@@ -219,6 +219,17 @@ async fn an_old_form_that_sets_a_value_back_is_not_confirmed_without_being_saved
     open.send(&browser).await;
 
     assert_eq!(open.with(&[("comment", "patching")]).send(&browser).await.status, 409);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silence_that_begins_while_its_editor_is_open_has_not_changed() {
+    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
+    create(&browser, &[("sa", &field(browser.api.clock.now() + TimeDelta::minutes(5)))]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("comment", "mine")]);
+
+    tokio::time::sleep(std::time::Duration::from_secs(360)).await;
+    assert_eq!(browser.silences(State::Active).len(), 1);
+    assert_eq!((open.send(&browser).await.status, &*only(&browser).comment), (303, "mine"));
 }
 
 #[tokio::test]
