@@ -199,7 +199,7 @@ async fn wait_for_check(listeners: &Listeners, change_count: Option<u64>, gap: D
     }
 }
 
-/// An order-independent hash of the states of all alerts and deliveries.
+/// An order-independent hash of the states of all alerts and deliveries, and of the silences that mute alerts.
 fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
@@ -224,7 +224,13 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
         hasher.finish()
     });
 
-    alerts.chain(groups).fold(snapshot.failing.len() as u64, u64::wrapping_add)
+    let silences = snapshot.silences.values().map(|silence| {
+        let mut hasher = DefaultHasher::new();
+        (&silence.id, silence.updated_at).hash(&mut hasher);
+        hasher.finish()
+    });
+
+    alerts.chain(groups).chain(silences).fold(snapshot.failing.len() as u64, u64::wrapping_add)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::sync::{
 };
 
 use chrono::TimeDelta;
+use http_body_util::BodyExt as _;
 
 use super::{buttons::press, *};
 use crate::{
@@ -191,6 +192,21 @@ async fn an_old_button_does_not_take_back_a_later_change() {
 
     let before = only(&browser);
     assert_eq!((extend.send(&browser).await.status, only(&browser)), (409, before));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_open_list_is_told_that_a_silence_was_extended() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A")]]).await;
+    create(&browser, &[]).await;
+
+    let request = browser.request("GET", "/ui/stream").body(Full::default()).unwrap();
+    let mut stream = browser.server.answer(request).await.into_body();
+    let mut event = async || stream.frame().await.unwrap().unwrap().into_data().unwrap();
+    while event().await != "data: still\n\n" {}
+
+    button(&browser, "/silences", "Extend 2 h").await.send(&browser).await;
+    assert_eq!(event().await, "data: news\n\n");
 }
 
 #[tokio::test]
