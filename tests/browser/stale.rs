@@ -87,6 +87,13 @@ fn the_other_pages_update_their_header_and_say_how_old_they_are() {
     assert_eq!(window.run("return document.querySelector('.health').pathname", &[]), "/cluster");
     assert!(window.find("#old button", "old").is_none());
 
+    // One alert takes the place of another, which leaves the header as it is.
+    server.post_alerts(&json!([resolved(firing("B", "1", "warning", 30)), firing("Other", "1", "warning", 30)]));
+    wait_for("the preview of a later minute", LIMIT, || {
+        skip(&window, 60);
+        text_of(&window, "#preview").contains("Other").then_some(())
+    });
+
     server.kill();
     skip(&window, 11);
     window.see_text("#lost", "The server does not answer");

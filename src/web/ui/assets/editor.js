@@ -55,10 +55,10 @@ function showPreview(preview) {
   $$('.mrow .w').forEach((cell, index) => { cell.textContent = effects[index]?.textContent || ''; });
 }
 
-// Requests the preview 100 ms after the last input, or after the counts in the header have changed.
+// Requests the preview 100 ms after the last input, when the counts in the header change, and once a minute.
 function keepPreviewCurrent(form) {
   let timer, latest = 0;
-  addEventListener('headerchanged', update);
+  addEventListener('outdated', update);
   async function update() {
     const request = ++latest, url = new URL(form.dataset.preview, location.href), fields = new FormData(form);
     // A comment matters only if it begins an acknowledgement or a schedule.

@@ -382,8 +382,12 @@ async function renewPage() {
 function ageingPage() {
   // The editor would lose its input by a reload, so it renews its preview instead.
   const notice = $('#ed') ? null : $('#old'), loadedAt = Date.now();
+  let renewedAt = loadedAt;
   const showAge = hasChanged => {
-    if (hasChanged) dispatchEvent(new Event('headerchanged'));
+    if (hasChanged || Date.now() - renewedAt >= OLD_MS) {
+      renewedAt = Date.now();
+      dispatchEvent(new Event('outdated'));
+    }
     if (!notice) return;
     notice.hidden &&= !hasChanged && Date.now() - loadedAt < OLD_MS;
     $('[data-age]', notice).textContent = ageText(loadedAt);
