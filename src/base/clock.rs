@@ -125,6 +125,19 @@ impl Clock {
     /// timer that is not due at the edge of a slot wakes the process twice: to move it to a finer slot, and to fire it.
     #[must_use]
     pub fn coarse(&self, at: Instant) -> Instant {
+        self.round_up(at, Self::COARSE)
+    }
+
+    /// Rounds `at` down to the edge of a slot of tokio's timer wheel, so that a timer which must not be late wakes the
+    /// process only once.
+    #[must_use]
+    pub fn slot_before(&self, at: Instant) -> Instant {
+        const SLOT: Duration = Duration::from_millis(64);
+
+        self.round_up(at - SLOT, SLOT)
+    }
+
+    fn round_up(&self, at: Instant, step: Duration) -> Instant {
         /// How much earlier than the exact rounded time a timer is set. Tokio rounds deadlines up to whole
         /// milliseconds, and its timers started slightly before [`timers_begin`] was called. Without this margin, the
         /// timer would fall into the next slot of tokio's timer wheel.
@@ -136,8 +149,8 @@ impl Clock {
         };
         let Some(began) = began else { return at };
 
-        let steps = (at + TICK).saturating_duration_since(began).as_nanos().div_ceil(Self::COARSE.as_nanos());
-        began + Self::COARSE.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX)) - TICK
+        let past_grid = (at + TICK).saturating_duration_since(began).as_nanos() % step.as_nanos();
+        if past_grid == 0 { at } else { at + step - Duration::from_nanos_u128(past_grid) }
     }
 
     /// Returns the machine's real clocks.

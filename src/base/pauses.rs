@@ -48,12 +48,12 @@ impl Pauses {
         self.with_checked_state(|state, now| state.beat = Some(now));
     }
 
-    /// Notes every [`HEARTBEAT`] that the process is running, for as long as the future is polled. Gaps then reveal
-    /// pauses.
+    /// Notes at least every [`HEARTBEAT`] that the process is running, for as long as the future is polled. Gaps then
+    /// reveal pauses.
     pub async fn keep_beating(self) {
         loop {
             self.beat();
-            tokio::time::sleep(HEARTBEAT).await;
+            tokio::time::sleep_until(self.clock.slot_before(self.clock.monotonic() + HEARTBEAT)).await;
         }
     }
 
@@ -168,6 +168,27 @@ mod tests {
             pauses.beat();
         }
         assert_eq!(longest_wait(&pauses), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn heartbeats_keep_to_the_slots_of_the_timers_and_reveal_only_a_pause() {
+        let (pauses, _) = pauses();
+        let began = pauses.clock.monotonic();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        tokio::spawn(pauses.clone().keep_beating());
+
+        let mut beats = Vec::new();
+        for _ in 0..8 {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            beats.extend(pauses.state.lock().beat.map(|(at, _)| (at - began).as_millis()));
+        }
+        beats.dedup();
+        // Each is a millisecond before a multiple of 64.
+        assert_eq!(beats, [100, 831, 1535, 2239, 2943, 3647]);
+        assert_eq!(pauses.woke_at(), None);
+
+        pass(1).await;
+        assert_eq!(pauses.woke_at(), Some(pauses.clock.monotonic()));
     }
 
     #[tokio::test(start_paused = true)]
