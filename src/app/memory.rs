@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::config::server_flags::Options;
+use crate::{base::files::read_kernel_file, config::server_flags::Options};
 
 /// By default, stored alerts may use the available memory divided by this number. The rest is needed too: a
 /// notification about all alerts is as large as they are, and so may be the API requests and the traffic between nodes.
@@ -55,7 +55,7 @@ impl Memory {
 pub(super) fn available(root: &Path) -> Option<u64> {
     let mut limits = Vec::from_iter(of_machine(root));
 
-    let groups = std::fs::read_to_string(root.join("proc/self/cgroup"));
+    let groups = read_kernel_file(root.join("proc/self/cgroup"));
     for line in groups.as_deref().unwrap_or("0::/\n1:memory:/").lines() {
         let mut fields = line.splitn(3, ':').skip(1);
         if let Some(controllers) = fields.next()
@@ -69,7 +69,7 @@ pub(super) fn available(root: &Path) -> Option<u64> {
 }
 
 fn of_machine(root: &Path) -> Option<u64> {
-    let figures = std::fs::read_to_string(root.join("proc/meminfo")).unwrap_or_default();
+    let figures = read_kernel_file(root.join("proc/meminfo")).unwrap_or_default();
     let total = |line: &str| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok();
 
     // `/proc/meminfo` is preferred, because LXC puts its limit there. A systemd unit with `ProcSubset=pid` hides it.
@@ -90,7 +90,7 @@ fn of_cgroup(root: &Path, controllers: &str, group: &str) -> Option<u64> {
     let mut limits = Vec::new();
     for group in Path::new(group.trim_start_matches('/')).ancestors() {
         let folder = root.join(mount).join(group);
-        let read = |file: &str| std::fs::read_to_string(folder.join(file)).unwrap_or_default();
+        let read = |file: &str| read_kernel_file(folder.join(file)).unwrap_or_default();
         limits.extend(files.iter().filter_map(|file| read(file).trim().parse::<u64>().ok()));
 
         if !controllers.is_empty() {

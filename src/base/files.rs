@@ -1,5 +1,5 @@
 //! Reads the files that an operator names, with a size limit. A wrong path may lead to a disk image, or to a device
-//! that never ends.
+//! that never ends. Also reads the kernel's files, which declare no length.
 
 use std::{
     fs::File,
@@ -50,11 +50,33 @@ pub fn read_within(file: &File, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
     Ok(if has_more { None } else { Some(bytes) })
 }
 
+/// Reads a file of `/proc` or `/sys`, or returns `None` if it cannot be read. Without a length to go by,
+/// [`std::fs::read_to_string`] would begin with 32 bytes and make a system call for each doubling.
+pub fn read_kernel_file(path: impl AsRef<Path>) -> Option<String> {
+    let mut text = String::with_capacity(8 << 10);
+    // `take` saves the two system calls with which a `File` asks for its length.
+    File::open(path).ok()?.take(u64::MAX).read_to_string(&mut text).ok()?;
+    Some(text)
+}
+
 #[cfg(test)]
 mod tests {
     use std::{io::Write as _, os::fd::OwnedFd};
 
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_file_of_the_kernel_is_read_in_one_piece() {
+        let reads_so_far = || {
+            let counts = read_kernel_file("/proc/thread-self/io").unwrap();
+            counts.lines().find_map(|line| line.strip_prefix("syscr: ")?.parse::<u64>().ok()).unwrap()
+        };
+
+        let before = reads_so_far();
+        assert!(read_kernel_file("/proc/meminfo").unwrap().contains("SwapTotal:"));
+        assert_eq!(reads_so_far() - before, 4, "the text and the end, of the counts and of `meminfo`");
+    }
 
     #[test]
     fn a_file_or_a_pipe_may_have_exactly_the_limit() {

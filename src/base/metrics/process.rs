@@ -7,7 +7,7 @@ use prometheus::{
     proto::{self, MetricType},
 };
 
-use crate::base::clock::Time;
+use crate::base::{clock::Time, files::read_kernel_file};
 
 /// The number of clock ticks per second, in which `/proc` gives CPU times. It is the same on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -45,21 +45,24 @@ impl ProcessMetrics {
         ProcessMetrics { descs, started }
     }
 
-    fn value(&self, name: &str) -> Option<f64> {
-        match name {
-            "process_cpu_seconds_total" => cpu_seconds(&fs::read_to_string("/proc/self/stat").ok()?),
-            "process_max_fds" => limit(&fs::read_to_string("/proc/self/limits").ok()?, "Max open files"),
-            "process_network_receive_bytes_total" => network(&fs::read_to_string("/proc/self/net/dev").ok()?, 0),
-            "process_network_transmit_bytes_total" => network(&fs::read_to_string("/proc/self/net/dev").ok()?, 8),
-            "process_open_fds" => u32::try_from(fs::read_dir("/proc/self/fd").ok()?.count()).ok().map(f64::from),
-            "process_resident_memory_bytes" => kib(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:"),
-            "process_start_time_seconds" => Some(self.started),
-            "process_virtual_memory_bytes" => kib(&fs::read_to_string("/proc/self/status").ok()?, "VmSize:"),
-            "process_virtual_memory_max_bytes" => {
-                limit(&fs::read_to_string("/proc/self/limits").ok()?, "Max address space")
-            }
-            _ => None,
-        }
+    /// Returns the current value of each of the [`FAMILIES`], in their order.
+    fn values(&self) -> [Option<f64>; FAMILIES.len()] {
+        let stat = read_kernel_file("/proc/self/stat").unwrap_or_default();
+        let status = read_kernel_file("/proc/self/status").unwrap_or_default();
+        let limits = read_kernel_file("/proc/self/limits").unwrap_or_default();
+        let dev = read_kernel_file("/proc/self/net/dev");
+
+        [
+            cpu_seconds(&stat),
+            limit(&limits, "Max open files"),
+            dev.as_deref().map(|dev| network(dev, 0)),
+            dev.as_deref().map(|dev| network(dev, 8)),
+            open_files(),
+            kib(&status, "VmRSS:"),
+            Some(self.started),
+            kib(&status, "VmSize:"),
+            limit(&limits, "Max address space"),
+        ]
     }
 }
 
@@ -69,7 +72,8 @@ impl Collector for ProcessMetrics {
     }
 
     fn collect(&self) -> Vec<proto::MetricFamily> {
-        FAMILIES.iter().filter_map(|(name, kind, help)| Some(family(name, *kind, help, self.value(name)?))).collect()
+        let measured = FAMILIES.iter().zip(self.values());
+        measured.filter_map(|((name, kind, help), value)| Some(family(name, *kind, help, value?))).collect()
     }
 }
 
@@ -110,22 +114,42 @@ fn limit(limits: &str, name: &str) -> Option<f64> {
     if soft == "unlimited" { Some(u64::MAX as f64) } else { soft.parse().ok() }
 }
 
+fn open_files() -> Option<f64> {
+    u32::try_from(fs::read_dir("/proc/self/fd").ok()?.count()).ok().map(f64::from)
+}
+
 fn kib(status: &str, name: &str) -> Option<f64> {
     let value = status.lines().find_map(|line| line.strip_prefix(name))?.split_ascii_whitespace().next()?;
     value.parse::<f64>().ok().map(|kib| kib * 1024.0)
 }
 
 /// Returns the sum of one `column` over all interfaces in `dev`, the text of `/proc/PID/net/dev`.
-fn network(dev: &str, column: usize) -> Option<f64> {
+fn network(dev: &str, column: usize) -> f64 {
     let columns = dev
         .lines()
         .filter_map(|line| line.split_once(':')?.1.split_ascii_whitespace().nth(column)?.parse::<f64>().ok());
-    Some(columns.sum())
+    columns.sum()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn each_value_stands_under_its_own_name() {
+        let families = ProcessMetrics::new(Time::UNIX_EPOCH + chrono::TimeDelta::seconds(7)).collect();
+        let gauge = |name: &str| {
+            let family = families.iter().find(|family| family.name() == format!("process_{name}")).unwrap();
+            family.get_metric()[0].get_gauge().get_value()
+        };
+
+        assert_eq!(families.len(), FAMILIES.len());
+        assert!((gauge("start_time_seconds") - 7.0).abs() < f64::EPSILON);
+        assert!([3.0, gauge("open_fds"), gauge("max_fds")].is_sorted());
+        let memory = ["resident_memory_bytes", "virtual_memory_bytes", "virtual_memory_max_bytes"].map(gauge);
+        assert!(memory[0] > 1e6 && memory.is_sorted(), "{memory:?}");
+    }
 
     #[test]
     fn cpu_time_is_found_behind_a_command_with_brackets() {
