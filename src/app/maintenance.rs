@@ -190,6 +190,10 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 
 /// Checks whether the secret files of `loaded` can be used, and logs what has changed since the last check.
 async fn check_secret_files(loaded: Arc<Loaded>) {
+    if !loaded.secret_files.any_in_use() {
+        return;
+    }
+
     let before = loaded.secret_files.unusable();
     let files = Arc::clone(&loaded.secret_files);
     let _ = tokio::task::spawn_blocking(move || files.check()).await;

@@ -78,6 +78,12 @@ impl SecretFiles {
         Arc::clone(&self.unusable.lock())
     }
 
+    /// Whether any secret or certificate file is in use, so that [`SecretFiles::check`] has something to do.
+    #[must_use]
+    pub fn any_in_use(&self) -> bool {
+        self.files.iter().any(|file| file.is_used)
+    }
+
     /// Checks again whether the secret and certificate files in use can be read, and stores the result. It blocks, but
     /// gives up on a file that hangs after a short timeout.
     pub fn check(&self) {

@@ -33,6 +33,17 @@ fn reported(dir: &TempDir, lists: &str, rest: &str) -> String {
 }
 
 #[test]
+fn only_a_file_of_a_routed_receiver_calls_for_checks() {
+    let dir = folder();
+    let any_in_use = |lists: &str, rest| loaded(&dir, lists, rest, &LoadOptions::default()).secret_files.any_in_use();
+    let inline = format!("webhook_configs: [{{{HOOK}}}]");
+
+    assert!(any_in_use("webhook_configs: [{url_file: DIR/good}]", ""));
+    assert!(!any_in_use(&inline, ""));
+    assert!(!any_in_use(&inline, "- {name: unrouted, webhook_configs: [{url_file: DIR/good}]}"));
+}
+
+#[test]
 fn each_kind_of_unusable_file_loads_and_is_named() {
     let dir = folder();
     let locked = dir.path().join("locked");
