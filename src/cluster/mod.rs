@@ -328,7 +328,7 @@ impl Member {
 }
 
 /// A snapshot of the cluster as this node sees it. Members are sorted by name.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
     /// The Carillon nodes, this one included.
     pub members: Vec<Member>,

@@ -80,27 +80,34 @@ impl ViewPublisher {
     /// changed. `never_reached` is the number of unreachable addresses at which no member is known. They count as
     /// failed peers.
     pub fn publish(&self, view: View, never_reached: usize) {
-        self.update_cluster_gauges(&view, never_reached);
-        self.remove_series_of_former_members(&view);
+        let down = everyone(&view).filter(|member| !member.is_live()).count();
+        self.env.metrics.failed_peers.set(number(down + never_reached));
+
+        let old = self.view.load_full();
+        if *old == view {
+            return;
+        }
+
+        let changed = differs(&old, &view);
+        if changed {
+            self.update_member_gauges(&view);
+            self.remove_series_of_former_members(&view);
+        }
+        self.env.metrics.clock_correction_seconds.set(view.clock_correction().as_seconds_f64());
         self.update_peer_gauges(&view);
 
-        let changed = differs(&self.view.load(), &view);
         self.view.store(Arc::new(view));
         if changed {
             self.changed.send_modify(|version| *version += 1);
         }
     }
 
-    fn update_cluster_gauges(&self, view: &View, never_reached: usize) {
+    fn update_member_gauges(&self, view: &View) {
         let m = &self.env.metrics;
         m.members.set(number(everyone(view).filter(|member| member.is_live()).count()));
         m.alertmanagers.set(number(view.live_alertmanagers().count()));
         m.peer_position.set(number(view.position()));
-        let down = everyone(view).filter(|member| !member.is_live()).count();
-        m.failed_peers.set(number(down + never_reached));
-
         m.settled.set(i64::from(view.settled));
-        m.clock_correction_seconds.set(view.clock_correction().as_seconds_f64());
     }
 
     /// Removes the metric series of the members that are in the published view but not in `view`. It must run before
@@ -156,12 +163,40 @@ fn everyone(view: &View) -> impl Iterator<Item = &Member> {
 /// Whether the cluster snapshot `new` differs enough from `old` to notify its watchers. Round-trip times and other
 /// measured values change all the time, and do not count.
 fn differs(old: &View, new: &View) -> bool {
-    let key = |view: &View| {
-        let members: Vec<_> = everyone(view)
-            .map(|m| (m.name.clone(), m.address, m.generation, (m.state, m.settled), m.clock_offset.is_some()))
-            .collect();
-        (members, view.settled, view.pause_count, view.refused.clone())
-    };
+    fn key(member: &Member) -> impl PartialEq {
+        (&member.name, member.address, member.generation, member.state, member.settled, member.clock_offset.is_some())
+    }
+    let are_alike = |old: &[Member], new: &[Member]| old.iter().map(key).eq(new.iter().map(key));
 
-    key(old) != key(new)
+    !are_alike(&old.members, &new.members)
+        || !are_alike(&old.alertmanagers, &new.alertmanagers)
+        || (old.settled, old.pause_count, &old.refused) != (new.settled, new.pause_count, &new.refused)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Only a change that notifies the watchers updates the order in which the nodes notify.
+    #[test]
+    fn all_that_decides_the_order_of_the_nodes_counts_as_a_change_and_measurements_do_not() {
+        let member = |name: &str| Member::new(name.to_owned(), ([127, 0, 0, 1], 9094).into());
+        let old = View { members: vec![member("a"), member("b")], ..View::default() };
+        let counts = |change: fn(&mut View)| {
+            let mut new = old.clone();
+            change(&mut new);
+            differs(&old, &new)
+        };
+
+        assert!(counts(|view| view.members[1].name.push('2')));
+        assert!(counts(|view| view.members[1].generation += 1));
+        assert!(counts(|view| view.members[1].state = MemberState::Down));
+        assert!(counts(|view| view.members[1].settled = false));
+        assert!(counts(|view| view.members.truncate(1)));
+        assert!(counts(|view| view.alertmanagers.extend(view.members.pop())));
+        assert!(counts(|view| view.settled = true));
+
+        assert!(!counts(|view| view.members[1].round_trip = Some(Duration::from_millis(1))));
+        assert!(!counts(|view| view.members[1].last_exchange = Some(Duration::from_secs(1))));
+    }
 }

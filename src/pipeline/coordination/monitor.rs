@@ -39,6 +39,7 @@ impl Monitor {
 
     pub async fn run_ticks(self: Arc<Self>) {
         let mut renewed = self.clock.monotonic();
+        let mut followed = Arc::default();
         while let Some(cluster) = self.membership.cluster() {
             let _ = tokio::time::timeout(HEARTBEAT, cluster.tick()).await;
             let now = self.clock.monotonic();
@@ -48,7 +49,13 @@ impl Monitor {
                 renewed = now;
                 self.claims.renew(now);
             }
-            self.apply_view();
+
+            let view = cluster.view();
+            if !Arc::ptr_eq(&view, &followed) {
+                self.follow_measurements(&view);
+                followed = view;
+            }
+            self.gate.wake_if_open();
         }
     }
 
@@ -66,10 +73,15 @@ impl Monitor {
             }
         }
 
-        self.correct_clock(&view);
-        self.note_disputed_clock(&view);
-        self.membership.save_peers(&view);
+        self.follow_measurements(&view);
         self.gate.wake_if_open();
+    }
+
+    /// Acts on the parts of `view` whose change wakes no watcher: the peers' clocks and their resolved addresses.
+    fn follow_measurements(&self, view: &View) {
+        self.correct_clock(view);
+        self.note_disputed_clock(view);
+        self.membership.save_peers(view);
     }
 
     fn note_disputed_clock(&self, view: &View) {

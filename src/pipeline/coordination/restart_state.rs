@@ -84,11 +84,11 @@ impl SavedPeers {
         }
 
         let others = view.members.iter().filter(|member| !member.is_self && !member.name.contains('\n'));
-        let wanted: BTreeSet<String> = others.map(|member| member.name.clone()).collect();
-        if wanted != self.saved {
-            let text: String = wanted.iter().flat_map(|name| [name, "\n"]).collect();
+        let names = others.map(|member| &member.name);
+        if names.clone().ne(&self.saved) {
+            self.saved = names.cloned().collect();
+            let text: String = self.saved.iter().flat_map(|name| [name, "\n"]).collect();
             write(&*self.disk, PEERS_FILE, &text);
-            self.saved = wanted;
         }
     }
 
