@@ -8,28 +8,40 @@ const JSON: [(&str, char); 5] = [(r"\/", '/'), (r#"\""#, '"'), (r"\\", '\\'), (r
 /// text.
 type Unescape = fn(&str) -> Option<(char, &str)>;
 
-/// Replaces each literal or escaped occurrence of `wanted` in `page` with `replacement`. `wanted` must not be empty.
+/// Replaces each literal or escaped occurrence of `wanted` in `page` with `replacement`.
 pub fn replace(page: &str, wanted: &str, replacement: &str) -> String {
     let mut replaced = String::with_capacity(page.len());
     let mut rest = page;
-    while let Some(first) = rest.chars().next() {
-        if let Some(after) = strip(rest, wanted, html).or_else(|| strip(rest, wanted, json)) {
-            replaced.push_str(replacement);
-            rest = after;
-        } else {
-            replaced.push(first);
-            rest = rest.strip_prefix(first).unwrap_or_default();
-        }
+    while let Some((before, after)) = split_once(rest, wanted) {
+        replaced.push_str(before);
+        replaced.push_str(replacement);
+        rest = after;
     }
-    replaced
+    replaced + rest
+}
+
+/// Returns what precedes and what follows the first literal or escaped occurrence of `wanted` in `text`.
+fn split_once<'t>(text: &'t str, wanted: &str) -> Option<(&'t str, &'t str)> {
+    let first_byte = wanted.bytes().next()?;
+
+    memchr::memchr3_iter(first_byte, b'&', b'\\', text.as_bytes()).find_map(|start| {
+        let (before, rest) = text.split_at_checked(start)?;
+        let after = strip(rest, wanted, html).or_else(|| strip(rest, wanted, json))?;
+        Some((before, after))
+    })
 }
 
 /// If `text` begins with `wanted`, returns what follows it. Each character of `wanted` may appear literally or as an
 /// escape sequence that `unescape` decodes.
 fn strip<'t>(text: &'t str, wanted: &str, unescape: Unescape) -> Option<&'t str> {
-    wanted.chars().try_fold(text, |text, wanted| match unescape(text) {
-        Some((found, rest)) if found == wanted => Some(rest),
-        _ => text.strip_prefix(wanted),
+    wanted.chars().try_fold(text, |text, wanted| {
+        if text.starts_with(['&', '\\'])
+            && let Some((found, rest)) = unescape(text)
+            && found == wanted
+        {
+            return Some(rest);
+        }
+        text.strip_prefix(wanted)
     })
 }
 
@@ -84,6 +96,38 @@ mod tests {
         assert_eq!(replace(r#"{"password": "a\"b\\c"}"#, r#"a"b\c"#, "X"), r#"{"password": "X"}"#);
         assert_eq!(replace(r#"a\"\ud83d\udd25"#, "a\"🔥", "X"), "X");
         assert_eq!(replace(r"a\\b&amp;c", r"a\\b&c", "X"), "X", "in HTML, a backslash is no escape");
+    }
+
+    /// Like [`replace`], but tries every escape at every character.
+    fn replace_plainly(page: &str, wanted: &str) -> String {
+        let strip = |unescape: Unescape| {
+            wanted.chars().try_fold(page, |text, wanted| match unescape(text) {
+                Some((found, rest)) if found == wanted => Some(rest),
+                _ => text.strip_prefix(wanted),
+            })
+        };
+
+        let mut chars = page.chars();
+        match (strip(html).or_else(|| strip(json)), chars.next()) {
+            (Some(after), _) => format!("X{}", replace_plainly(after, wanted)),
+            (None, Some(first)) => format!("{first}{}", replace_plainly(chars.as_str(), wanted)),
+            (None, None) => String::new(),
+        }
+    }
+
+    /// A few characters, each also in its escaped forms, and broken escapes. `é` and `è` share their first byte.
+    const PIECES: &str = concat!(
+        r"(a|&#97;|\\u0061|é|è|&#xe9;|\\u00e9|🔥|\\ud83d\\udd25|/|\\/|&|&amp;|\\u0026|\\|\\\\|&#92;",
+        r"|&#|;|\\u|\\ud83d){0,40}"
+    );
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(2_000))]
+
+        #[test]
+        fn skipping_finds_what_a_search_at_every_character_finds(page in PIECES, wanted in r"[aé🔥/&\\;]{1,3}") {
+            prop_assert_eq!(replace(&page, &wanted, "X"), replace_plainly(&page, &wanted));
+        }
     }
 
     proptest! {
