@@ -2,7 +2,7 @@
 //! resolved against the file's folder. This is done in place, so that the configuration shown by the API has the
 //! results.
 
-use std::{collections::HashSet, path::Path};
+use std::{collections::HashSet, path::Path, sync::Arc};
 
 use super::{
     references::each_route,
@@ -29,8 +29,8 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
         return faults;
     }
 
-    let http = global.http_config.get_or_insert_with(|| Box::new(Http::initial()));
-    http.join_paths(dir);
+    let http = global.http_config.get_or_insert_with(|| Arc::new(Http::initial()));
+    Arc::make_mut(http).join_paths(dir);
     for (path, fault) in complete_receivers(&mut file.receivers, global, dir) {
         if !is_faulty(&path) {
             faults.push(fault);
@@ -47,7 +47,7 @@ pub fn complete(file: &mut File, dir: &Path, known: &[Fault]) -> Vec<Fault> {
 /// Lets the integrations of `receivers` inherit from `global`. Returns the errors, each with the path of its
 /// integration.
 pub fn complete_receivers(receivers: &mut [Receiver], global: &mut Global, dir: &Path) -> Vec<(String, Fault)> {
-    let shared = Shared { http: global.http_config.get_or_insert_with(|| Box::new(Http::initial())), dir };
+    let shared = Shared { http: global.http_config.get_or_insert_with(|| Arc::new(Http::initial())), dir };
 
     let mut faults = Vec::new();
     for (index, receiver) in receivers.iter_mut().enumerate() {
@@ -65,7 +65,7 @@ fn complete_event_recorder(file: &mut File, dir: &Path) {
         join(dir, &mut output.path);
     }
     for http in file.event_recorder.webhook_outputs.iter_mut().filter_map(|output| output.http_config.as_mut()) {
-        http.join_paths(dir);
+        Arc::make_mut(http).join_paths(dir);
     }
     for tls in file.event_recorder.kafka_outputs.iter_mut().filter_map(|output| output.tls_config.as_mut()) {
         tls.join_paths(dir);

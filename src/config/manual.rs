@@ -28,7 +28,12 @@ fn type_in_words(rust: &str) -> String {
         _ => "block",
     };
 
-    inside("Option<").or_else(|| inside("Box<")).or_else(list).or_else(map).unwrap_or_else(|| plain.to_owned())
+    ["Option<", "Box<", "Arc<"]
+        .into_iter()
+        .find_map(inside)
+        .or_else(list)
+        .or_else(map)
+        .unwrap_or_else(|| plain.to_owned())
 }
 
 fn default_in_words(rust: &str, default: &Doc) -> String {

@@ -157,6 +157,19 @@ fn only_paths_in_an_http_config_are_resolved_against_the_folder() {
 }
 
 #[test]
+fn integrations_share_the_global_http_config_unless_they_add_to_it() {
+    let hook = "{url: 'http://x'}";
+    let lists = format!("webhook_configs: [{hook}, {hook}], slack_configs: [{{app_token: t, channel: c}}]");
+    let loaded = loaded(&format!("route: {{receiver: r}}\nreceivers: [{{name: r, {lists}}}]\n"));
+
+    let settings = loaded.config.receivers[0].integrations.iter().map(|each| &*each.settings as &dyn std::any::Any);
+    let webhooks = settings.filter_map(|settings| settings.downcast_ref::<WebhookConfig>());
+    let blocks: Vec<_> = webhooks.map(|webhook| webhook.http_config.as_ref().unwrap()).collect();
+    assert!(Arc::ptr_eq(blocks[0], blocks[1]));
+    assert!(blocks[0].authorization.is_none(), "Slack's token stays with Slack");
+}
+
+#[test]
 fn a_webhook_payload_loses_what_cannot_be_sent() {
     let webhook: WebhookConfig =
         first_integration("webhook_configs: [{url: 'http://x', payload: {a: [1, 0x10, yes, 2001-01-01], n: x, 2: y}}]");

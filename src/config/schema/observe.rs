@@ -1,6 +1,9 @@
 //! Defines the keys, defaults and checks of the configuration sections `tracing` and `event_recorder`.
 
-use std::collections::{BTreeMap, HashSet};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use super::{
     http::{Header, Http, Tls},
@@ -102,7 +105,7 @@ structure! {
     WebhookOutput "webhook_outputs" checked {
         name: String;
         url: Option<SecretUrl>;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         timeout: PromDuration;
         workers: i64;
         max_retries: i64;

@@ -1,6 +1,6 @@
 //! The top level of the configuration file, and its sections `global` and `receivers`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
     http::Http,
@@ -37,7 +37,7 @@ structure! {
 structure! {
     Global "global" {
         resolve_timeout: PromDuration = PromDuration(std::time::Duration::from_secs(300)), always;
-        http_config: Option<Box<Http>> = Some(Box::new(Http::initial()));
+        http_config: Option<Arc<Http>> = Some(Arc::new(Http::initial()));
         ..integrations: Globals;
     }
 }

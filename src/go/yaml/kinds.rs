@@ -1,6 +1,9 @@
 //! The `Decode` and `Dump` implementations for the basic types: strings, numbers, lists, maps and free-form values.
 
-use std::collections::{BTreeMap, HashSet};
+use std::{
+    collections::{BTreeMap, HashSet},
+    sync::Arc,
+};
 
 use super::{
     FaultKind,
@@ -99,6 +102,12 @@ impl<T: Decode + Default> Decode for Option<T> {
 impl<T: Decode> Decode for Box<T> {
     fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
         (**self).decode(decoder, id)
+    }
+}
+
+impl<T: Decode + Clone> Decode for Arc<T> {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        Arc::make_mut(self).decode(decoder, id)
     }
 }
 
@@ -322,24 +331,31 @@ impl<T: Dump> Dump for Option<T> {
     }
 }
 
-impl<T: Dump> Dump for Box<T> {
-    #[cfg(test)]
-    fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
-        T::describe(blocks);
-    }
+/// Implements [`Dump`] for smart pointers, which are dumped as what they point to.
+macro_rules! dump_through {
+    ($($pointer:ident),*) => {$(
+        impl<T: Dump> Dump for $pointer<T> {
+            #[cfg(test)]
+            fn describe(blocks: &mut crate::go::yaml::decode::Blocks) {
+                T::describe(blocks);
+            }
 
-    fn dump(&self) -> Doc {
-        (**self).dump()
-    }
+            fn dump(&self) -> Doc {
+                (**self).dump()
+            }
 
-    fn unmasked(&self) -> Doc {
-        (**self).unmasked()
-    }
+            fn unmasked(&self) -> Doc {
+                (**self).unmasked()
+            }
 
-    fn is_zero(&self) -> bool {
-        (**self).is_zero()
-    }
+            fn is_zero(&self) -> bool {
+                (**self).is_zero()
+            }
+        }
+    )*};
 }
+
+dump_through!(Arc, Box);
 
 impl<T: Dump> Dump for Vec<T> {
     #[cfg(test)]

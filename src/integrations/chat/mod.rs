@@ -47,7 +47,7 @@ const ROOM: &str = "room";
 structure! {
     /// The configuration keys that all chat integrations have.
     ChatKeys "chat" {
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         title: String = default_template!("chat.default.title");
         mention_users: Vec<String>;
         max_alerts: u64;

@@ -1,6 +1,6 @@
 //! Helpers with which an integration's settings inherit values from the `global` section.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use crate::{
     go::yaml::{FaultKind, decode::Stop},
@@ -15,18 +15,18 @@ use crate::{
 /// which relative paths are resolved.
 pub struct Shared<'a> {
     /// `global.http_config`, with its file paths already resolved.
-    pub http: &'a Http,
+    pub http: &'a Arc<Http>,
     /// The folder of the configuration file.
     pub dir: &'a Path,
 }
 
 impl Shared<'_> {
     /// Completes `own`, an integration's `http_config`. If it is set, its relative file paths are resolved. If not, it
-    /// becomes a copy of the global `http_config`. The two are never merged.
-    pub fn inherit_http(&self, own: &mut Option<Box<Http>>) {
+    /// shares the global `http_config`. The two are never merged.
+    pub fn inherit_http(&self, own: &mut Option<Arc<Http>>) {
         match own {
-            Some(own) => own.join_paths(self.dir),
-            None => *own = Some(Box::new(self.http.clone())),
+            Some(own) => Arc::make_mut(own).join_paths(self.dir),
+            None => *own = Some(Arc::clone(self.http)),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! The Discord integration: a message with one embed, for a channel's webhook (tests/alertmanager/receivers.md).
 
+use std::sync::Arc;
+
 use crate::{
     go::yaml::{
         decode::{Decoder, Stop},
@@ -30,7 +32,7 @@ structure! {
     /// One entry of `discord_configs`.
     DiscordConfig "discord_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         webhook_url: Option<SecretUrl>;
         webhook_url_file: String;
         content: String;

@@ -1,6 +1,6 @@
 //! The incident.io integration: posts the generic webhook message to an alert source (tests/alertmanager/receivers.md).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use http::{HeaderValue, header::AUTHORIZATION};
 use serde_json::Value;
@@ -36,7 +36,7 @@ structure! {
     /// One entry of `incidentio_configs`.
     IncidentIoConfig "incidentio_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         url: Option<HttpUrl>;
         url_file: String, always;
         alert_source_token: SecretText;
@@ -72,7 +72,7 @@ impl Settings for IncidentIoConfig {
 
     fn inherit(&mut self, (): &mut (), shared: &Shared<'_>) -> Result<(), Stop> {
         // Alertmanager does not resolve the file paths in this integration's own `http_config`.
-        self.http_config.get_or_insert_with(|| Box::new(shared.http.clone()));
+        self.http_config.get_or_insert_with(|| Arc::clone(shared.http));
         Ok(())
     }
 

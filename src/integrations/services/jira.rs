@@ -12,7 +12,7 @@
 //!
 //! A call without a response is not retried: its effect is unknown until the search of the next flush.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use http::{
     HeaderMap, HeaderValue, Method,
@@ -74,7 +74,7 @@ structure! {
     /// One entry of `jira_configs`.
     JiraConfig "jira_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: Option<HttpUrl>;
         api_type: String = "auto".to_owned();
         project: String;

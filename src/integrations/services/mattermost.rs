@@ -3,6 +3,8 @@
 //! Without `attachments`, the text goes into one attachment that is built from the top-level keys. With `attachments`,
 //! it is the message's top-level text.
 
+use std::sync::Arc;
+
 use crate::{
     go::yaml::{
         decode::{Decoder, Stop},
@@ -32,7 +34,7 @@ structure! {
     /// One entry of `mattermost_configs`.
     MattermostConfig "mattermost_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         webhook_url: Option<SecretUrl>;
         webhook_url_file: String;
         channel: String;

@@ -1,5 +1,7 @@
 //! The Microsoft Teams integration for connectors: posts a message card (tests/alertmanager/receivers.md).
 
+use std::sync::Arc;
+
 use crate::{
     go::yaml::{
         decode::{Decoder, Stop},
@@ -32,7 +34,7 @@ structure! {
     /// One entry of `msteams_configs`.
     MsTeamsConfig "msteams_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         webhook_url: Option<SecretUrl>;
         webhook_url_file: String;
         title: String = default_template!("msteams.default.title");

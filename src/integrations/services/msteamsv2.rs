@@ -1,5 +1,7 @@
 //! The Microsoft Teams integration for workflows: posts an adaptive card (tests/alertmanager/receivers.md).
 
+use std::sync::Arc;
+
 use crate::{
     go::yaml::{
         decode::{Decoder, Stop},
@@ -35,7 +37,7 @@ structure! {
     /// One entry of `msteamsv2_configs`.
     MsTeamsV2Config "msteamsv2_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         webhook_url: Option<SecretUrl>;
         webhook_url_file: String;
         title: String = default_template!("msteamsv2.default.title");
@@ -59,8 +61,9 @@ impl Settings for MsTeamsV2Config {
         shared.inherit_http(&mut self.http_config);
         if let Some(own) = &mut self.http_config
             && own.proxy_url.is_none()
+            && shared.http.proxy_url.is_some()
         {
-            own.proxy_url.clone_from(&shared.http.proxy_url);
+            Arc::make_mut(own).proxy_url.clone_from(&shared.http.proxy_url);
         }
         Ok(())
     }

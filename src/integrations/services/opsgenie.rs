@@ -1,7 +1,7 @@
 //! The OpsGenie integration: creates, updates and closes one OpsGenie alert for each group, identified by the hash of
 //! the group key (tests/alertmanager/receivers.md).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use http::{HeaderValue, Method, header::AUTHORIZATION};
 
@@ -44,7 +44,7 @@ structure! {
     /// One entry of `opsgenie_configs`.
     OpsGenieConfig "opsgenie_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_key: SecretText;
         api_key_file: String;
         api_url: Option<HttpUrl>;

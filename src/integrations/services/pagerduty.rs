@@ -3,7 +3,7 @@
 //! A service key selects API v1, whose URL is fixed. Otherwise the routing key is sent to API v2 at the configured URL.
 //! Both identify the incident by the hash of the group key.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use serde::Deserialize;
 
@@ -61,7 +61,7 @@ structure! {
     /// One entry of `pagerduty_configs`.
     PagerDutyConfig "pagerduty_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         service_key: SecretText;
         service_key_file: String;
         routing_key: SecretText;

@@ -1,6 +1,8 @@
 //! The Pushover integration: sends all fields in the query string of one request to a fixed URL
 //! (tests/alertmanager/receivers.md).
 
+use std::sync::Arc;
+
 use http::{HeaderMap, HeaderValue, Method, header};
 use url::form_urlencoded::Serializer;
 
@@ -44,7 +46,7 @@ structure! {
     /// One entry of `pushover_configs`.
     PushoverConfig "pushover_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         user_key: SecretText;
         user_key_file: String;
         token: SecretText;

@@ -1,5 +1,7 @@
 //! The Rocket.Chat integration: a message with one attachment, posted as a user (tests/alertmanager/receivers.md).
 
+use std::sync::Arc;
+
 use http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Deserialize;
 
@@ -42,7 +44,7 @@ structure! {
     /// One entry of `rocketchat_configs`.
     RocketChatConfig "rocketchat_configs" checked {
         send_resolved: bool = false, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: Option<HttpUrl>;
         token_id: SecretText;
         token_id_file: String;

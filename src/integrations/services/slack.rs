@@ -6,7 +6,7 @@
 //! in Alertmanager. If the message is deleted or too old, a new first message is posted; otherwise the group would stay
 //! silent.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use http::header::CONTENT_TYPE;
 use serde::Deserialize;
@@ -83,7 +83,7 @@ structure! {
     /// One entry of `slack_configs`.
     SlackConfig "slack_configs" checked {
         send_resolved: bool = false, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: Option<SecretUrl>;
         api_url_file: String;
         app_token: SecretText;
@@ -139,7 +139,7 @@ impl SlackConfig {
     /// Sets this integration up to post as a Slack app: `app_token` becomes the bearer token of the `http_config`, and
     /// `app_url` the URL to which messages are sent.
     fn use_app_token(&mut self, shared: &Shared<'_>) -> Result<(), Stop> {
-        let http = self.http_config.get_or_insert_with(|| Box::new(Http::initial()));
+        let http = Arc::make_mut(self.http_config.get_or_insert_with(|| Arc::new(Http::initial())));
         required(http.authorization.is_none(), "http authorization can't be set when using Slack App tokens")?;
 
         let mut credentials_file = self.app_token_file.clone();

@@ -3,7 +3,7 @@
 //! The JSON body says whether a message was accepted, whatever the status. As in Alertmanager, every failure is
 //! retried.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use http::{HeaderValue, header::USER_AGENT};
 use serde::Deserialize;
@@ -48,7 +48,7 @@ structure! {
     /// One entry of `telegram_configs`.
     TelegramConfig "telegram_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: Option<HttpUrl>;
         bot_token: SecretText;
         bot_token_file: String;

@@ -1,6 +1,6 @@
 //! The VictorOps (Splunk On-Call) integration (tests/alertmanager/receivers.md).
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     go::yaml::{
@@ -51,7 +51,7 @@ structure! {
     /// One entry of `victorops_configs`.
     VictorOpsConfig "victorops_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_key: SecretText;
         api_key_file: String;
         api_url: Option<HttpUrl>;

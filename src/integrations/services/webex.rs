@@ -1,6 +1,8 @@
 //! The Webex integration: a message to a room, posted as a bot (tests/alertmanager/receivers.md). The bot's token is
 //! the `authorization` of the `http_config`.
 
+use std::sync::Arc;
+
 use crate::{
     go::yaml::{
         decode::{Decoder, Stop},
@@ -30,7 +32,7 @@ structure! {
     /// One entry of `webex_configs`.
     WebexConfig "webex_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: Option<HttpUrl>;
         message: String = default_template!("webex.default.message");
         room_id: String;

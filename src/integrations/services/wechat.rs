@@ -4,7 +4,7 @@
 //! The token is cached until it expires, together with its corporation id and secret. Both are templates, so they may
 //! differ from one notification to the next.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use serde::Deserialize;
 use tokio::{sync::Mutex, time::Instant};
@@ -59,7 +59,7 @@ structure! {
     /// One entry of `wechat_configs`.
     WeChatConfig "wechat_configs" checked {
         send_resolved: bool = false, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_secret: SecretText;
         api_secret_file: String;
         corp_id: String;

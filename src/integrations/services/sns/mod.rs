@@ -15,7 +15,7 @@ mod sts;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use url::form_urlencoded::Serializer;
 
@@ -77,7 +77,7 @@ structure! {
     /// One entry of `sns_configs`.
     SnsConfig "sns_configs" checked {
         send_resolved: bool = true, always;
-        http_config: Option<Box<Http>>;
+        http_config: Option<Arc<Http>>;
         api_url: String;
         sigv4: SigV4, always;
         topic_arn: String;
