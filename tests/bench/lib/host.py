@@ -3,6 +3,7 @@ network, and the load driver built on first use."""
 import json
 import os
 import pathlib
+import re
 import struct
 import subprocess
 
@@ -40,6 +41,10 @@ def rss_mib(pid, key="VmRSS"):
         if line.startswith(key + ":"):
             return int(line.split()[1]) / 1024
     return 0.0
+
+
+def written_bytes(pid: int) -> int:
+    return int(re.search(r"^write_bytes: (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text(), re.MULTILINE)[1])
 
 
 def reset_peak(pid):

@@ -1,14 +1,12 @@
 """A few minutes of the ordinary hour (tests/ordinary), for one node and for three at the same time."""
 import contextlib
 import json
-import pathlib
-import re
 import time
 
 from harness import alert, rfc3339
 from ordinary import script
 
-from .host import Sink
+from .host import Sink, written_bytes
 from .server import Server, cluster
 
 # The minute of the script at which this begins. The first minute, in which all alerts are new, is not measured.
@@ -42,8 +40,7 @@ def play(nodes, zero, first, minutes):
 
 
 def used(node):
-    written = re.search(r"^write_bytes: (\d+)", pathlib.Path(f"/proc/{node.pid}/io").read_text(), re.MULTILINE)
-    return node.metric("alertmanager_store_commits_total"), node.cpu(), int(written[1])
+    return node.metric("alertmanager_store_commits_total"), node.cpu(), written_bytes(node.pid)
 
 
 def ordinary(binary, full):

@@ -8,7 +8,7 @@ import time
 
 from harness import stamp
 
-from . import gen, host, large
+from . import gen, host, large, steady
 from .host import Load, Sink
 from .host_lists import host_lists
 from .mail import mail
@@ -639,6 +639,8 @@ def scaling(binary, full):
 
 ALL = {
     "ordinary": ordinary,
+    "ordinary-minute": steady.ordinary_minute,
+    "steady-traffic": steady.steady_traffic,
     "http": http,
     "ingest-new": ingest_new,
     "ingest-refresh": ingest_refresh,
