@@ -15,12 +15,12 @@ use redb::{Builder, Database, DatabaseError, StorageBackend, backends::FileBacke
 
 use super::{
     OpenError,
+    database_file::DatabaseFile,
     file_times::FileTimes,
     journal::{JOURNAL_BYTES, PAGE},
     lease::{self, Lease},
     overlay::Overlay,
     permissions::{self, private_file},
-    write_buffer::WriteBuffer,
 };
 
 /// The name of the database file in the storage path.
@@ -384,7 +384,7 @@ impl Disk for Directory {
             // `create_with_backend` would turn an empty file into a new database instead of reporting it.
             return builder.open(&path);
         }
-        builder.create_with_backend(WriteBuffer::new(file)?)
+        builder.create_with_backend(DatabaseFile::new(file)?)
     }
 
     fn database_overlay(&self) -> io::Result<Option<Overlay>> {
@@ -408,10 +408,10 @@ impl Disk for Directory {
         let path = self.file(NEW_DATABASE);
         optional(fs::remove_file(&path))?;
         let created = private_file().read(true).write(true).create_new(true).open(&path)?;
-        builder.create_with_backend(WriteBuffer::new(created)?)?.close()?;
+        builder.create_with_backend(DatabaseFile::new(created)?)?.close()?;
 
         let file = File::options().read(true).write(true).open(&path)?;
-        builder.create_with_backend(WriteBuffer::new(file)?)
+        builder.create_with_backend(DatabaseFile::new(file)?)
     }
 
     fn replace_database(&self, keep_old: bool) -> io::Result<Option<String>> {

@@ -17,6 +17,7 @@
 
 mod background;
 mod damage;
+mod database_file;
 mod disk;
 mod dry_run;
 mod engine;
@@ -30,7 +31,6 @@ mod queue;
 mod replies;
 pub mod snapshot;
 pub mod timestamp;
-mod write_buffer;
 mod writer;
 
 use std::{
