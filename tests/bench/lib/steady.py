@@ -4,6 +4,7 @@ import contextlib
 import json
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from harness import stamp
@@ -39,8 +40,11 @@ class Site:
         for alert in alerts:
             alert["endsAt"] = stamp(240)
             alert["generatorURL"] = alert["generatorURL"].replace("prometheus-0", f"prometheus-{sender}")
-        for node in self.nodes:
-            assert node.post("/api/v2/alerts", json.dumps(alerts)).status == 200
+        body = json.dumps(alerts)
+
+        # As Prometheus does, this posts to all nodes at once.
+        with ThreadPoolExecutor(len(self.nodes)) as pool:
+            assert set(pool.map(lambda node: node.post("/api/v2/alerts", body).status, self.nodes)) == {200}
 
     def take_turn(self, turn: int) -> None:
         sender, rule = turn // RULES % 2, turn % RULES
