@@ -3,7 +3,10 @@
 use percent_encoding::percent_decode_str;
 use url::form_urlencoded;
 
-use crate::go::url::{Parts, escape_path};
+use crate::{
+    go::url::{Parts, escape_path},
+    net::http_client::escape_path_and_query,
+};
 
 pub use crate::go::url::escape_segment;
 
@@ -54,7 +57,9 @@ pub fn host(url: &str) -> &str {
 pub fn secrets(url: &str) -> Vec<String> {
     let (_, rest) = authority_and_rest(url);
     let rest = rest.split_once('#').map_or(rest, |(before, _)| before);
-    let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
+    // A server quotes what the request line has, where a space or an accent is escaped.
+    let sent = escape_path_and_query(rest, None);
+    let (path, query) = sent.split_once('?').unwrap_or((&sent, ""));
     let values = query.split('&').map(|parameter| parameter.split_once('=').map_or(parameter, |(_, value)| value));
 
     let mut secrets = tokens(url);
@@ -137,6 +142,14 @@ mod tests {
         for part in ["/hook/k7Qx", "a%2Bbc", "a+bc", "w9Zp", "d+ef", "d ef"] {
             assert!(secrets(url).iter().any(|text| text == part), "{part}");
             assert!(!tokens(url).iter().any(|text| text == part), "{part}");
+        }
+    }
+
+    #[test]
+    fn a_path_and_query_values_are_secrets_as_written_and_as_sent() {
+        let found = secrets("https://h/Büro 1/k7Qx?t=w9|Zp/a");
+        for part in ["/Büro 1/k7Qx", "/B%C3%BCro%201/k7Qx", "w9|Zp/a", "w9%7CZp/a"] {
+            assert!(found.iter().any(|text| text == part), "{part}");
         }
     }
 

@@ -122,7 +122,7 @@ fn ascii_host(host: &str) -> Result<String, Failure> {
 
 /// Joins `path` and `query`, and percent-encodes only what a request line cannot carry. Dot segments and doubled
 /// slashes stay.
-fn escape_path_and_query(path: &str, query: Option<&str>) -> String {
+pub(crate) fn escape_path_and_query(path: &str, query: Option<&str>) -> String {
     const ESCAPED: &AsciiSet =
         &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
 
