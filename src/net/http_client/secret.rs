@@ -50,11 +50,19 @@ pub async fn read_text_file(path: &Path) -> Result<String, SecretError> {
     on_blocking_thread(path, read_blocking).await
 }
 
+/// Like [`read_text_file`], but for a file whose comments may have any encoding. Invalid bytes become U+FFFD.
+///
+/// # Errors
+/// The file cannot be read, or is too large.
+pub async fn read_any_text_file(path: &Path) -> Result<String, SecretError> {
+    on_blocking_thread(path, read_pem_file).await
+}
+
 /// Like [`read_secret`], but for a private key, whose file is read as by [`read_pem_file`].
 pub(super) async fn read_signing_key(source: &SecretSource) -> Result<String, SecretError> {
     match source {
         SecretSource::Inline(secret) => Ok(secret.0.as_ref().to_owned()),
-        SecretSource::File(path) => on_blocking_thread(path, read_pem_file).await.map(|text| text.trim().to_owned()),
+        SecretSource::File(path) => read_any_text_file(path).await.map(|text| text.trim().to_owned()),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use super::environment::Environment;
-use crate::net::http_client::read_text_file;
+use crate::net::http_client::read_any_text_file;
 
 /// The settings of one AWS profile, merged from the shared `config` and `credentials` files. The latter takes
 /// precedence, as in AWS's own tools.
@@ -32,13 +32,13 @@ impl Profiles {
     pub async fn load(environment: &Environment) -> Self {
         let mut profiles = Profiles::default();
         if let Some(path) = environment.config_file()
-            && let Ok(text) = read_text_file(&path).await
+            && let Ok(text) = read_any_text_file(&path).await
         {
             profiles.add(&text, config_section);
         }
 
         if let Some(path) = environment.credentials_file()
-            && let Ok(text) = read_text_file(&path).await
+            && let Ok(text) = read_any_text_file(&path).await
         {
             profiles.add(&text, |section| Some(section));
         }
@@ -146,6 +146,17 @@ mod tests {
             let mut profiles = Profiles::default();
             profiles.add(text, |section| Some(section));
             assert_eq!(profiles.get("a").unwrap().get("key"), Some(expected), "{text:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_comment_may_have_any_encoding() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, b"# J\xf6rg\n[default]\nkey = v\n").unwrap();
+
+        for variable in ["AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"] {
+            let profiles = Profiles::load(&Environment::of([(variable, file.path().to_str().unwrap())])).await;
+            assert_eq!(profiles.get("default").unwrap().get("key"), Some("v"), "{variable}");
         }
     }
 
