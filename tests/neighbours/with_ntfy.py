@@ -7,13 +7,13 @@ import re
 from harness import alert, free_port, request
 from place import Place, until
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/chats.md"
+RECIPES = pathlib.Path(__file__).resolve().parents[2] / "config/recipes.yml"
 
 
 def play(place: Place) -> None:
     port = free_port()
     place.start(place.servers / "debian/usr/bin/ntfy", "serve", "--config", place.write("ntfy.yml", "{}"), f"--listen-http=127.0.0.1:{port}", port=port)
-    recipe = re.search(r"- name: ntfy\n(  .*\n)+", MANUAL.read_text())[0].replace("https://ntfy.example.org", f"http://127.0.0.1:{port}")
+    recipe = re.search(r"- name: ntfy\n(  .*\n)+", RECIPES.read_text())[0].replace("https://ntfy.example.org", f"http://127.0.0.1:{port}")
     node = place.node(f"route: {{receiver: ntfy, group_by: [alertname], group_wait: 1s, group_interval: 2s}}\nreceivers:\n{recipe}")
 
     def shown(status: str, name: str) -> bool:

@@ -4,6 +4,8 @@
 //! One chat message can carry several notifications, each as a *part*. `compose` renders a notification as a part that
 //! fits into a message. `pacer` limits the rate of messages to one address, and merges the parts that are ready at the
 //! same time. Each attempt then waits for the response to the message that carries its part.
+//!
+//! Messages are never edited. Only Matrix would allow that, and there an edit notifies nobody.
 
 mod compose;
 pub mod dingtalk;

@@ -1,4 +1,5 @@
-//! The examples of docs/chats.md, as they are written there, and the way back to Alertmanager.
+//! The examples of docs/chats.md and its recipes in `config`, as they are written there, and the way back to
+//! Alertmanager.
 
 use std::process::Command;
 
@@ -14,12 +15,15 @@ use crate::{
 };
 
 const PAGE: &str = include_str!("../../../docs/chats.md");
+pub const RECIPES: &str =
+    concat!(include_str!("../../../config/recipes.yml"), include_str!("../../../config/recipes-for-alertmanager.yml"));
 /// YAML would read this as a map, and drop the comment.
 const SUMMARY: &str = "disk: \"full\" #1";
 
-/// The integrations of the page's receiver `name`, with `address` as the host of all URLs.
+/// The integrations of the example or recipe `name`, with `address` as the host of all URLs.
 pub fn example(name: &str, address: &str) -> String {
-    let (_, rest) = PAGE.split_once(&format!("\n- name: {name}\n")).unwrap();
+    let head = format!("\n- name: {name}\n");
+    let (_, rest) = PAGE.split_once(&head).or_else(|| RECIPES.split_once(&head)).unwrap();
     let list =
         rest.lines().take_while(|line| line.is_empty() || line.starts_with(' ')).collect::<Vec<_>>().join("\n  ");
     regex::Regex::new(r"https?://[^/\s]+")

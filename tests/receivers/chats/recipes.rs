@@ -8,7 +8,10 @@ use carillon::{
 };
 use serde_json::{Value, json};
 
-use super::{manual::example, mock::Chat};
+use super::{
+    manual::{RECIPES, example},
+    mock::Chat,
+};
 use crate::{
     fixture::{build, firing},
     support::sample::{self, Sample},
@@ -152,5 +155,26 @@ async fn a_recipe_that_omits_alerts_gives_the_total() {
         let body = vendor.last().json().to_string();
         assert!(body.contains(" 2000 firing, 0 resolved"), "{name}: {body}");
         assert_eq!(body.matches("firing web-").count(), listed, "{name}: {body}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_recipe_omits_alerts_without_saying_so() {
+    let alert = |number| Alert {
+        labels: Labels::from_pairs([("instance", &*format!("host-{number}"))]),
+        annotations: Labels::from_pairs([("summary", "The disk will be full within four hours")]),
+        ..firing().alerts.remove(0)
+    };
+    let notification = Notification { alerts: (100..180).map(alert).collect(), ..firing() };
+
+    let names: Vec<&str> = RECIPES.lines().filter_map(|line| line.strip_prefix("- name: ")).collect();
+    assert!(names.len() >= 9, "{names:?}");
+    for name in names {
+        let vendor = Vendor::start(|_| Answer::status(200)).await;
+        build(&example(name, &vendor.address.to_string())).notify(&notification).await.unwrap();
+
+        let body = vendor.last().json().to_string();
+        let names_all = (100..180).all(|number| body.contains(&format!("host-{number}")));
+        assert!(names_all || body.contains("80 firing"), "{name}: {body}");
     }
 }
