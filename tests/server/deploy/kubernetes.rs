@@ -358,7 +358,7 @@ fn manifests_and_pages_name_the_image_of_this_release() {
         "docker/README.md",
         "docker/compose.yml",
         "../docs/kubernetes.md",
-        "../docs/shadow.md",
+        "kubernetes/shadow.yaml",
     ] {
         let text = std::fs::read_to_string(deploy(file)).unwrap();
         let mut tags: Vec<_> = tag.captures_iter(&text).map(|found| found[1].to_owned()).collect();

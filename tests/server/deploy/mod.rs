@@ -7,6 +7,7 @@ mod docker;
 mod kubernetes;
 mod monitoring;
 mod notify;
+mod operator;
 mod packages;
 mod systemd;
 
@@ -92,7 +93,7 @@ fn no_file_is_left_unchecked() {
     let mut found = BTreeSet::new();
     files_under(&deploy(""), &mut found);
     found.retain(|path| path.extension().is_none_or(|extension| extension != "md"));
-    let lists = [systemd::FILES, kubernetes::FILES, docker::FILES, monitoring::FILES, packages::FILES];
+    let lists = [systemd::FILES, kubernetes::FILES, docker::FILES, monitoring::FILES, operator::FILES, packages::FILES];
     let checked: BTreeSet<PathBuf> = lists.iter().flat_map(|list| list.iter()).map(|file| deploy(file)).collect();
     assert_eq!(found, checked);
 }

@@ -14,6 +14,7 @@ pub const FILES: &[&str] = &[
     "monitoring/alerts.yml",
     "monitoring/alerts_test.yml",
     "monitoring/episodes_test.yml",
+    "monitoring/warn-of-ending-silences",
     "monitoring/dashboard.json",
 ];
 

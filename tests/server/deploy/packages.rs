@@ -35,8 +35,9 @@ fn the_scripts_are_executable_and_pass_shellcheck() {
     let starts = |file: &&&str, text| {
         read(file).lines().next().is_some_and(|line| line.starts_with("#!") && line.ends_with(text))
     };
-    let scripts: Vec<_> = FILES.iter().filter(|file| starts(file, "sh")).map(|file| deploy(file)).collect();
-    assert_eq!(scripts.len(), 8);
+    let files = [FILES, super::monitoring::FILES, super::operator::FILES].concat();
+    let scripts: Vec<_> = files.iter().filter(|file| starts(file, "sh")).map(|file| deploy(file)).collect();
+    assert_eq!(scripts.len(), 10);
     for script in &scripts {
         assert_ne!(fs::metadata(script).unwrap().permissions().mode() & 0o100, 0, "{script:?}");
     }
