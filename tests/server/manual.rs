@@ -23,7 +23,10 @@ use crate::support::{
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const ON_CALL: &str = "docs/on-call.md";
+const RECEIVERS: &str = "docs/receivers.md";
 const TESTING: &str = "docs/test-a-configuration.md";
+/// The flag of the recipe for CI that a configuration without a fallback leaves out.
+const WATCH_FALLBACK: &str = " --add-pager=fallback";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn read(path: &str) -> String {
@@ -220,10 +223,11 @@ fn the_reference_lists_every_flag() {
 fn the_index_links_every_page() {
     assert!(read("README.md").contains("](docs/README.md)"));
 
-    let index = read("docs/README.md");
     for page in pages().filter(|page| page != "docs/README.md") {
-        let link = page.strip_prefix("docs/").unwrap();
-        assert!(index.contains(&format!("]({link})")), "{page}");
+        let has_own_index = page.starts_with("docs/developing/") && page != "docs/developing/README.md";
+        let folder = if has_own_index { "docs/developing/" } else { "docs/" };
+        let link = page.strip_prefix(folder).unwrap();
+        assert!(read(&format!("{folder}README.md")).contains(&format!("]({link})")), "{page}");
     }
 }
 
@@ -235,13 +239,24 @@ fn yaml_with(page: &str, text: &str) -> String {
 }
 
 #[test]
+fn the_receivers_to_copy_are_valid() {
+    let (receivers, proxy) = (yaml_with(RECEIVERS, "telegram_configs"), yaml_with(RECEIVERS, "proxy_url"));
+    let names = receivers.lines().filter_map(|line| line.strip_prefix("  - name: "));
+    let routes = Vec::from_iter(names.map(|name| json!({"matchers": [format!("to={name}")], "receiver": name})));
+    let route = json!({"receiver": "email", "routes": routes});
+
+    let dir = dir_with(&format!("{proxy}{receivers}route: {route}\n"));
+    run(dir.path(), "carillonctl check-config --strict alertmanager.yml");
+}
+
+#[test]
 fn the_guide_to_testing_works_on_one_configuration() {
     let config = read("config/routing.yml");
     let home = dir_with(&config);
     let dir = home.path();
     fs::write(dir.join("alertmanager.test.yml"), yaml_with(TESTING, "config_file")).unwrap();
 
-    let recipe = block_with(TESTING, "--junit").replace("git show origin/main:", "cat ");
+    let recipe = block_with(TESTING, "--junit").replace("git show origin/main:", "cat ").replace(WATCH_FALLBACK, "");
     assert!(run(dir, &recipe).contains("2 of 2 tests passed."));
     run(dir, &block_with(TESTING, "--html=mails"));
     assert!(fs::read_dir(dir.join("mails")).unwrap().next().is_some());
@@ -255,7 +270,7 @@ fn the_guide_to_testing_works_on_one_configuration() {
 fn the_recipe_for_ci_guards_the_escalation() {
     let (old, dir) = (read("config/escalation.yml"), tempfile::tempdir().unwrap());
     fs::write(dir.path().join("old.yml"), &old).unwrap();
-    let commands = blocks(TESTING).join("\n");
+    let commands = blocks(TESTING).join("\n").replace(WATCH_FALLBACK, "");
     let recipe = Vec::from_iter(commands.lines().filter(|line| line.contains("diff --fail-on"))).join("\n");
 
     for (from, to, passes) in [
@@ -275,9 +290,18 @@ fn the_recipe_for_ci_guards_the_fallback() {
     let with = read("config/fallback.yml").replace(": pager\n", ": on-call\n").replace("\"pager\"", "\"on-call\"");
     let (start, end) = (with.find("    # The fallback").unwrap(), with.find("    # Carillon's own").unwrap());
     let without = format!("{}{}", &with[..start], &with[end..]);
+    let delayed = with.replace("group_wait: 45s", "group_wait: 30m");
+    let muted = with.replace("group_wait: 45s", "group_wait: 45s\n      mute_time_intervals: [nights]")
+        + "time_intervals: [{name: nights, time_intervals: [{times: [{start_time: '00:00', end_time: '07:00'}]}]}]";
     let recipe = block_with(TESTING, "--junit");
 
-    for (old, new, passes) in [(&without, &with, true), (&with, &without, false)] {
+    for (old, new, passes) in [
+        (&without, &with, true),
+        (&with, &without, false),
+        (&with, &delayed, false),
+        (&with, &muted, false),
+        (&muted, &with, true),
+    ] {
         let dir = dir_with(new);
         fs::write(dir.path().join("old.yml"), old).unwrap();
         let output = shell(dir.path(), recipe.lines().last().unwrap()).output().unwrap();
@@ -396,8 +420,8 @@ fn a_silence_that_ends_soon_raises_one_alert() {
     let receivers = json!([{"name": "rest"}, {"name": "team", "webhook_configs": [{"url": hook.url()}]}]);
     let dir = dir_with(&with_on_call_routes("SilenceEndsSoon", &receivers));
     let server = Server::start(dir.path(), &[]);
-    let job =
-        format!("set -o pipefail\n{}", block_with(ON_CALL, "--within").replace("localhost:9093", &server.address));
+    let job = block_with(ON_CALL, "warn-of-ending-silences").replace("localhost:9093", &server.address);
+    std::os::unix::fs::symlink(Path::new(ROOT).join("deploy"), dir.path().join("deploy")).unwrap();
 
     run(dir.path(), &job);
     let id = add_silence(&server, "30m", "new disks");

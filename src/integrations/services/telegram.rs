@@ -168,6 +168,7 @@ impl Telegram {
     }
 
     async fn post(&self, render: &mut Render<'_>, form: Form) -> Result<Receipt, NotifyError> {
+        // After a refusal, the plainer form still has the configured text, but no markup that Telegram could reject.
         let (text, parse_mode) = match (form, self.config.parse_mode.as_str()) {
             (Form::Configured, "HTML") => {
                 (with_links_within(&self.text(render, "HTML")?, LINK_BYTES_MAX), "HTML".to_owned())

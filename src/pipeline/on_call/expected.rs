@@ -1,7 +1,8 @@
 //! Decides when `ExpectedAlertMissing`, the *alarm*, is raised, refreshed and resolved. Reads no clock and changes
 //! nothing.
 //!
-//! The only state is in the alerts themselves, which are already saved to disk and replicated to the peers.
+//! The only state is in the alerts themselves, which are already saved to disk and replicated to the peers. So a
+//! node that was down from before a sender stopped until after a user resolved the alarm may raise it once more.
 
 use std::{collections::BTreeMap, sync::Arc};
 

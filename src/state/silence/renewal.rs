@@ -5,6 +5,7 @@
 //!
 //! Every node renews them, without an election. A renewed record depends only on the record that it comes from, and is
 //! one nanosecond newer. So all nodes write the same bytes, and a person's change wins even if it arrives late.
+//! `--silences.max-silences` does not stop a series.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

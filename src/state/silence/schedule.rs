@@ -201,6 +201,8 @@ impl Schedule {
         first.iter_days().take(SEARCH_DAYS).filter_map(|date| self.window_on(date)).find(wanted)
     }
 
+    /// Returns the occurrence that starts on `date`. A local time that daylight saving time skips becomes the end of the
+    /// gap. If a local time occurs twice, the window starts at the first occurrence and ends at the second.
     fn window_on(&self, date: NaiveDate) -> Option<Window> {
         let starts_at = self.start_on(date)?;
         let next_day = date.succ_opt()?;

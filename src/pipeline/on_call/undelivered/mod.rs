@@ -1,5 +1,5 @@
 //! Raises `NotificationUndelivered`, the *alarm*, for alerts that could not be delivered to a *watched* receiver
-//! (docs/on-call-rules.md). A receiver is watched if it has a *fallback*, a route that takes its alarms. Each node
+//! (docs/operate.md). A receiver is watched if it has a *fallback*, a route that takes its alarms. Each node
 //! records the new firings of its failed requests, and compares them with the existing alarms every few seconds, in a
 //! *sweep*. An alarm *covers* the alerts that it reports, and is *open* until a node resolves it.
 //!
