@@ -273,6 +273,7 @@ pub struct DrillArgs {
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     pub duration: Duration,
     /// How much longer than the route's timers a notification may take, for a takeover by another node.
+    // The default lets Alertmanager pass too, whose third node waits for 30 s before it sends.
     #[arg(long = "max-delay", value_name = "DURATION", default_value = "45s", value_parser = duration)]
     pub max_delay: Duration,
     /// Fail for duplicates too. A node that is killed during its request causes one.

@@ -5,7 +5,8 @@
 //! fits into a message. `pacer` limits the rate of messages to one address, and merges the parts that are ready at the
 //! same time. Each attempt then waits for the response to the message that carries its part.
 //!
-//! Messages are never edited. Only Matrix would allow that, and there an edit notifies nobody.
+//! Messages are never edited. Only Matrix would allow that, and there an edit notifies nobody. Groups that were merged
+//! into one first message share its thread.
 
 mod compose;
 pub mod dingtalk;

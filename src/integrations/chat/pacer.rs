@@ -2,7 +2,8 @@
 //! shared messages.
 //!
 //! Requests are evenly spaced, and each node of a cluster uses an equal share of the rate. So the limit holds without
-//! coordination, also during a partition, and a restart adds at most one message.
+//! coordination, also during a partition, and a restart adds at most one message. Two nodes can still send in the
+//! same second, which Google Chat refuses. That message is retried.
 //!
 //! Notifications do not queue here. Before each request there is a short *round*, which admits as many notifications as
 //! one message can carry. The others sleep in the dispatcher until the next round. They are not rendered yet, and the

@@ -1,7 +1,7 @@
 //! Parses rendered fields that allow only a fixed set of values, such as a priority.
 
 /// Returns the first of `values` that occurs in `text`, ignoring case. `text` may contain several, because a template
-/// that ranges over the alerts writes one value for each.
+/// that ranges over the alerts writes one value for each. List the most urgent value first, so that it wins.
 #[must_use]
 pub fn first_contained(text: &str, values: &[&'static str]) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();

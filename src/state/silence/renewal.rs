@@ -6,6 +6,8 @@
 //! Every node renews them, without an election. A renewed record depends only on the record that it comes from, and is
 //! one nanosecond newer. So all nodes write the same bytes, and a person's change wins even if it arrives late.
 //! `--silences.max-silences` does not stop a series.
+//!
+//! Each record ends by itself, so nobody stays silenced if renewals stop, as after a rollback to Alertmanager.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
