@@ -4,8 +4,7 @@
 //! with *listed* peers. A peer's process is listed once it has answered a connection that this node opened to an address
 //! of its own `--cluster.peer`. The address that a peer advertises does not count, because any node can claim it.
 //!
-//! Gossip reaches every member, so such a node sends private records only over TCP. The guard stops ordinary nodes. It
-//! does not stop a program that forges a listed peer's messages.
+//! The guard stops ordinary nodes. It does not stop a program that forges a listed peer's messages.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 

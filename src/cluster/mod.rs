@@ -82,7 +82,7 @@ pub trait State: Send + Sync + 'static {
     fn kinds(&self) -> Vec<Kind>;
     /// Returns the name of `kind` in metrics. The kinds named `sil` and `nfl` are shared with Alertmanagers.
     fn name(&self, kind: Kind) -> &'static str;
-    /// Whether records of `kind` are withheld from a peer that gets only [`Sharing::Public`].
+    /// Whether records of `kind` are withheld from a peer that gets only [`Sharing::Public`]. They are never gossiped.
     fn is_private(&self, _kind: Kind) -> bool {
         false
     }
@@ -118,7 +118,7 @@ pub trait Handler: Send + Sync + 'static {
     fn notice(&self, from: &str, payload: Bytes);
 }
 
-/// Selects the transports over which a changed record is sent.
+/// Selects the transports over which a changed record is sent. A [private](State::is_private) one goes only over TCP.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// The record is gossiped. Bursts and large records go over TCP instead.

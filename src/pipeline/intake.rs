@@ -22,7 +22,7 @@ use crate::{
 /// Where a change of alerts came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// A client, such as Prometheus, posted the change to this node. This node gossips it to the peers.
+    /// A client, such as Prometheus, posted the change to this node. This node sends it to the peers.
     Sender,
     /// A peer sent the change. That peer informs the other peers itself.
     Peer,

@@ -44,6 +44,8 @@ pub(super) struct DeltaSender {
     /// When to send each live peer a TCP batch of all changed records that it has not acknowledged, or `None` if no
     /// batch is scheduled.
     batch_at: Option<Instant>,
+    /// Until when a change of a private record counts as part of a burst, because another one came just before it.
+    private_burst_until: Instant,
     resend_at: Instant,
 }
 
@@ -55,7 +57,7 @@ pub(super) struct DeltaReceiver {
 
 impl DeltaSender {
     pub fn new(env: Arc<Env>, now: Instant) -> Self {
-        DeltaSender { log: Log::new(env.instance), env, batch_at: None, resend_at: now }
+        DeltaSender { log: Log::new(env.instance), env, batch_at: None, private_burst_until: now, resend_at: now }
     }
 
     /// Returns the number of this node's changed records that `peer` has not acknowledged.
@@ -64,9 +66,14 @@ impl DeltaSender {
     }
 
     /// Numbers `changes` and sends them to the peers. A few small changes are gossiped immediately. For bursts, large
-    /// records, urgent changes and records that not every member may get, a TCP batch is scheduled.
+    /// records and urgent changes, a TCP batch is scheduled.
+    ///
+    /// Private records, which are the alerts, go only in batches, and at once outside a burst. Not every member may get
+    /// them, and they change too often for gossip, which carries a record 27 times among three nodes. So no third node
+    /// relays one around a broken link before the next comparison of digests.
     pub fn send(&mut self, changes: Vec<Change>, peers: &mut Peers, swim: &mut Swim, now: Instant) {
         let is_burst = changes.len() > GOSSIPED_AT_ONCE || swim.gossip_backlog() > GOSSIP_BACKLOG_MAX;
+        let is_private_burst = is_burst || now < self.private_burst_until;
         let is_alone = peers.live().next().is_none();
 
         for Change { kind, key, version, record, urgency } in changes {
@@ -80,11 +87,14 @@ impl DeltaSender {
                 continue;
             }
 
-            let is_guarded = self.env.guard.is_on() && self.env.state.is_private(kind);
-            if is_burst || is_guarded || !swim.broadcast(&delta) {
+            let is_private = self.env.state.is_private(kind);
+            if is_private {
+                self.private_burst_until = now + BATCH_WAIT;
+            }
+            if is_burst || is_private || !swim.broadcast(&delta) {
                 self.batch_at.get_or_insert(now + BATCH_WAIT);
             }
-            if urgency == Urgency::AtOnce {
+            if urgency == Urgency::AtOnce || (is_private && !is_private_burst) {
                 self.flush(now);
             }
 

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    super::{Notice, Urgency},
-    lab::{KIND, TestNode, all_see, ip, until, with_seeds},
+    super::{Notice, State as _, Urgency},
+    lab::{KIND, PRIVATE, TestNode, all_see, ip, until, with_seeds},
 };
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -31,6 +31,46 @@ fn a_delta_is_everywhere_after_one_hop() {
         sleep(2 * SECOND).await;
         assert_eq!(nodes[0].metrics.deltas_resent_total.get(), 0);
         assert!(nodes[0].cluster.members().iter().all(|member| member.lag == 0));
+    });
+}
+
+#[test]
+fn a_private_record_goes_once_to_each_peer_and_waits_only_in_a_burst() {
+    with_seeds(0..10, |mut lab| async move {
+        lab.kinds = vec![KIND, PRIVATE];
+        let nodes = lab.cluster(3).await;
+        joined(&nodes).await;
+        lab.net.set_latency(MILLI, MILLI);
+        let holders = |key: &str| nodes.iter().filter(|node| node.state.version_of(PRIVATE, key).is_some()).count();
+
+        nodes[0].put_of(PRIVATE, "first");
+        sleep(3 * MILLI).await;
+        assert_eq!(holders("first"), 3);
+
+        nodes[0].put_of(PRIVATE, "second");
+        sleep(5 * MILLI).await;
+        assert_eq!(holders("second"), 1);
+        nodes[0].put_of(PRIVATE, "third");
+        sleep(9 * MILLI).await;
+        assert_eq!((holders("second"), holders("third")), (3, 3));
+
+        let sent = || nodes[0].metrics.oversized_sent_total.with_label_values(&[nodes[0].state.name(PRIVATE)]).get();
+        sleep(3 * SECOND).await;
+        assert_eq!(sent(), 6);
+    });
+}
+
+#[test]
+fn a_comparison_brings_a_private_record_around_a_cut_link() {
+    with_seeds(0..10, |mut lab| async move {
+        lab.kinds = vec![KIND, PRIVATE];
+        let nodes = lab.cluster(3).await;
+        joined(&nodes).await;
+
+        lab.net.cut(nodes[0].ip, nodes[2].ip);
+        nodes[0].put_of(PRIVATE, "private");
+        let has_private = || nodes[2].state.version_of(PRIVATE, "private").is_some();
+        until("the comparison brings it", 13 * SECOND, has_private).await;
     });
 }
 

@@ -24,8 +24,8 @@ use crate::{
 
 /// The maximum number of local changes that are taken at a time from the queue of changes for the peers.
 const DRAIN_MAX: usize = 1024;
-/// How long a node delays gossiping an alert, for each node whose name sorts before its own. An earlier node has
-/// usually got the same post, and gossips it first. `WAIT_MAX` caps the total.
+/// How long a node delays sending an alert, for each node whose name sorts before its own. An earlier node has
+/// usually got the same post, and sends it first. `WAIT_MAX` caps the total.
 const WAIT_STEP: Duration = Duration::from_millis(40);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
@@ -41,7 +41,7 @@ pub(super) struct Publisher {
 #[derive(Debug, Default)]
 struct Unpublished {
     order: VecDeque<(Instant, Arc<Entry>)>,
-    /// The alerts whose gossip is delayed, each with its state. An alert is dropped from here if a peer gossips the
+    /// The alerts that are delayed, each with its state. An alert is dropped from here if a peer sends the
     /// same state first.
     alerts: HashMap<Fingerprint, AlertSignature>,
 }
@@ -132,7 +132,7 @@ impl Publisher {
         }
     }
 
-    /// Removes and returns the alerts whose gossip was delayed until `now` or earlier, or every one if `all` is set.
+    /// Removes and returns the alerts that were delayed until `now` or earlier, or every one if `all` is set.
     /// Also returns when the next delay ends, or `None` if no alert is left.
     fn take_due(&self, now: Instant, all: bool) -> (Vec<Arc<Entry>>, Option<Instant>) {
         let mut waiting = self.waiting.lock();

@@ -35,7 +35,7 @@ use crate::{
 const SILENCES_MAX: usize = 256;
 
 /// The bytes that are left for encoded silences, log entries or alerts in one answer to a peer, which has to fit into a
-/// message. What does not fit reaches the peer later, by gossip or with the next exchange of state.
+/// message. What does not fit reaches the peer later, as a change or with the next exchange of state.
 pub(super) struct ByteBudget(usize);
 
 impl ByteBudget {

@@ -13,6 +13,7 @@ macro_rules! on_one_node_and_three {
 }
 
 mod acknowledgements;
+mod cut_link;
 mod different_files;
 mod escalation;
 mod expected_alerts;

@@ -342,6 +342,11 @@ impl Site {
         self.nodes[1..].iter().for_each(|peer| self.around.net.cut(self.nodes[0].ip, peer.ip));
     }
 
+    pub fn cut(&self, one: usize, other: usize) {
+        self.assert_may_fail();
+        self.around.net.cut(self.nodes[one].ip, self.nodes[other].ip);
+    }
+
     pub fn heal(&self) {
         self.around.net.heal();
     }

@@ -55,7 +55,7 @@ pub struct Claim {
     /// cancelled and may still arrive.
     pub age: u64,
     /// How many milliseconds the node's attempt to send may take. In the report of a failure, 0 means instead that any
-    /// peer may take over the notification, even a peer that knows the alerts only from gossip.
+    /// peer may take over the notification, even a peer that knows the alerts only from peers.
     pub limit: u64,
     /// The milliseconds until other nodes may try to send the notification, after this node's attempt has failed.
     pub retry_in: u64,

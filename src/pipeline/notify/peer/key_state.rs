@@ -40,8 +40,8 @@ pub struct Failed {
     /// Whether peers may try to send the notification right after this node's failure, without waiting for the backoff
     /// to end at `retry_at`.
     pub is_next_free: bool,
-    /// Whether any peer may take over the failed notification, even a peer that knows the alerts only from gossip. It
-    /// is set if this node also knows them only from gossip, or will not retry before the next flush.
+    /// Whether any peer may take over the failed notification, even a peer that knows the alerts only from peers. It
+    /// is set if this node also knows them only from peers, or will not retry before the next flush.
     pub is_open_to_all: bool,
     /// The number of this node's consecutive failures to send the notification.
     pub refusals: u32,

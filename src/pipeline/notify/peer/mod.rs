@@ -200,7 +200,7 @@ pub struct Position {
     pub peer_timeout: Duration,
     /// The number of live members besides this node.
     pub others: u32,
-    /// The extra wait before sending if this node knows the alerts only from gossip. It lets the nodes to which
+    /// The extra wait before sending if this node knows the alerts only from peers. It lets the nodes to which
     /// Prometheus posted the alerts try first.
     pub takeover: Duration,
     /// How much earlier than its cluster position allows this node may send, if Prometheus posted a new firing alert
@@ -273,7 +273,7 @@ pub struct Failing {
     pub hand_over: HandOver,
     /// Whether the failure is permanent, so that this node does not try again before the next flush.
     pub permanent: bool,
-    /// Whether this node knows the alerts only from gossip, because Prometheus posted them to other nodes.
+    /// Whether this node knows the alerts only from peers, because Prometheus posted them to other nodes.
     pub posted_elsewhere: bool,
     /// Whether the request was cancelled in flight, so that the receiver may still accept it.
     pub given_up: bool,
