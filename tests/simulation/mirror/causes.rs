@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_late_page_is_known_only_within_the_grace_period_of_an_expired_inhibitor() {
-        let site = [Prometheus, RarePosts];
+        let site = [Prometheus, RarePosts, Setting::SilencesHoldEnds];
         let life = |reload: Step| {
             let inhibited = [FireOld(1), Flush, Silence(1), FireOld(2), Fire(0), Resolve(1), Wait];
             [&inhibited[..], &[RestartSender(180), Resolve(2), Flush, reload, Approach, Node(Stop, None)]].concat()
