@@ -83,11 +83,14 @@ impl Target for Records {
                 return false;
             }
             let again = replica.merge(kind, &case.bytes, now, |_| false).expect("it was read before");
-            assert!(matches!(again, Merged::Unchanged), "{kind:?}: what was merged is known");
+            assert!(matches!(again, Merged::Unchanged | Merged::UnusedAlert(_)), "{kind:?}: what was merged is known");
             if self.merged.is_multiple_of(50) {
                 for record in replica.missing(kind, Scope::Kept, &Digest::default(), now) {
                     let known = replica.merge(kind, &record, now, |_| false).expect("our own records are read");
-                    assert!(matches!(known, Merged::Unchanged), "{kind:?}: our own record is known");
+                    assert!(
+                        matches!(known, Merged::Unchanged | Merged::UnusedAlert(_)),
+                        "{kind:?}: our own record is known"
+                    );
                 }
                 let own = replica.digest(kind, Scope::Kept, now);
                 assert!(

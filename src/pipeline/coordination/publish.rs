@@ -124,6 +124,20 @@ impl Publisher {
         }
     }
 
+    /// Handles a peer's copy of an alert that changed nothing here. It may be old, so it cancels a delayed send only if
+    /// it shows the same firing post of Prometheus, which has reached this node a moment later than the peer.
+    pub fn on_unused(&self, record: &Alert) {
+        let Some(own) = self.replica.alerts.get(record.fingerprint()) else { return };
+        let is_same_post = |own: &Alert| {
+            (own.starts_at, own.ends_at, &own.generator_url)
+                == (record.starts_at, record.ends_at, &record.generator_url)
+        };
+        let is_covered = !record.explicit && !record.is_from_script() && is_same_post(&own.lock());
+        if is_covered {
+            self.on_received(own.fingerprint(), record);
+        }
+    }
+
     fn wait(&self, entry: Arc<Entry>, until: Instant) {
         let mut waiting = self.waiting.lock();
         let is_new = waiting.alerts.insert(entry.fingerprint(), AlertSignature::of(&entry.lock())).is_none();

@@ -93,7 +93,7 @@ impl cluster::State for Records {
     fn merge(&self, number: cluster::Kind, record: &[u8], from: &str) -> Merge {
         let Some(kind) = kind(number) else { return Merge::Unreadable };
         match self.apply(kind, record) {
-            Some(Merged::Unchanged) => Merge::Known,
+            Some(Merged::Unchanged | Merged::UnusedAlert(_)) => Merge::Known,
             Some(Merged::ConfigMismatch) => {
                 self.mismatched.note(from);
                 Merge::Known
@@ -180,6 +180,7 @@ impl Records {
         match merged {
             Merged::Unchanged | Merged::Silence | Merged::ConfigMismatch | Merged::OtherDestination => {}
             Merged::Log(key) => self.on_log_entry(key),
+            Merged::UnusedAlert(record) => self.publisher.on_unused(record),
             Merged::Alert(entry, change, record) => {
                 self.publisher.on_received(entry.fingerprint(), record);
                 self.intake.changed(&[(Arc::clone(entry), *change)], Origin::Peer, self.clock.now());

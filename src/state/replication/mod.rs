@@ -43,6 +43,8 @@ const SHARED_VALUE_BYTES_MAX: usize = 16 << 10;
 pub enum Merged {
     /// Nothing changed.
     Unchanged,
+    /// Nothing changed, because the store had no use for this copy of an alert.
+    UnusedAlert(Alert),
     /// The peer's record added or changed a silence on this node.
     Silence,
     /// The log entry with this key changed.
@@ -187,7 +189,10 @@ impl Replica {
 
         let merged =
             if only_on_disk { self.alerts.insert_only_on_disk(&alert, now) } else { self.alerts.insert(&alert, now) };
-        merged.map_or(Merged::Unchanged, |(entry, change)| Merged::Alert(entry, change, alert))
+        match merged {
+            Some((entry, change)) => Merged::Alert(entry, change, alert),
+            None => Merged::UnusedAlert(alert),
+        }
     }
 
     /// Encodes an alert for the peers. If its annotations are too large, the long ones are left out.

@@ -5,6 +5,7 @@ mod alertmanagers;
 mod faults;
 mod queries;
 mod rollouts;
+mod traffic;
 mod turns;
 mod upgrade;
 mod why;
@@ -312,13 +313,17 @@ impl World {
     }
 
     fn post(&self, indexes: &[usize], name: &str, starts_at: Time, ends_at: Time) {
+        self.post_with_link(indexes, name, starts_at, ends_at, "");
+    }
+
+    fn post_with_link(&self, indexes: &[usize], name: &str, starts_at: Time, ends_at: Time, link: &str) {
         let mut labels: Vec<(Cow<'_, str>, Cow<'_, str>)> = vec![("alertname".into(), name.into())];
         sort_pairs(&mut labels);
         let posted = Posted {
             fingerprint: fingerprint_of(labels.iter().map(|(name, value)| (&**name, &**value))),
             labels,
             annotations: vec![],
-            generator_url: "".into(),
+            generator_url: link.into(),
             starts_at,
             ends_at,
             timeout: false,
