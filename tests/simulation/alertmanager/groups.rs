@@ -46,6 +46,7 @@ pub struct Group {
     pub is_done_for_some: bool,
     route: Route,
     flushed_at: Option<Wall>,
+    reloaded_at: Option<Wall>,
     next_flush: Wall,
     task: AbortHandle,
     /// For [`StartsOver`]: the group before this one, whose retries go on until this one's first flush.
@@ -99,6 +100,7 @@ impl Alertmanager {
             is_done_for_some: false,
             route: route.clone(),
             flushed_at: None,
+            reloaded_at: None,
             next_flush: self.now() + wait.cast_signed(),
             task,
             predecessor: if self.differences.has(StartsOver) { replaced } else { None },
@@ -111,15 +113,27 @@ impl Alertmanager {
     }
 
     /// After a reload that keeps the timers: a group that is past its `group_wait` gets one extra flush. As after
-    /// any reload, an alert that is older than `group_wait` ends the wait.
+    /// any reload, an alert that is older than `group_wait` ends the wait. Within `group_wait` of the previous reload,
+    /// the extra flush waits until each alert is that old.
     pub(super) fn resume_groups(self: &Arc<Self>, state: &mut State) {
         for (id, group) in &mut state.groups {
             let route = &group.route;
             let was_flushed = group.flushed_at.is_some();
             let ends_wait = |alert: &Alert| alert.ends_at > self.now() && self.is_older_than_group_wait(alert, route);
-            let is_due = was_flushed || group.alerts.values().any(ends_wait);
-            let wait = if is_due { 0 } else { (group.next_flush - self.now()).cast_unsigned() };
-            let tick = was_flushed.then(|| group.next_flush - route.group_interval.cast_signed());
+            let group_wait = route.group_wait.cast_signed();
+            let follows_reload = group.reloaded_at.replace(self.now()).is_some_and(|at| self.now() - at < group_wait);
+
+            let flush_at = if was_flushed && follows_reload {
+                let young = group.alerts.values().filter(|alert| !self.is_older_than_group_wait(alert, route));
+                young.map(|alert| alert.came_at + group_wait).fold(self.now(), Wall::max).min(group.next_flush)
+            } else if was_flushed || group.alerts.values().any(ends_wait) {
+                self.now()
+            } else {
+                group.next_flush
+            };
+            let wait = (flush_at - self.now()).max(0).cast_unsigned();
+            let is_extra = was_flushed && (wait == 0 || flush_at < group.next_flush);
+            let tick = is_extra.then(|| group.next_flush - route.group_interval.cast_signed());
 
             let run = Arc::clone(self).run_group(id.clone(), Arc::clone(&state.config), route.clone(), wait, tick);
             let old_task = mem::replace(&mut group.task, tokio::spawn(run).abort_handle());
