@@ -1,7 +1,7 @@
 //! What the manual promises to an integration that is slow or hangs. Its messages cannot equal the model's, because
-//! Carillon cuts a request off at other moments than Alertmanager does. So less is asked of it: it gets no muted alert
-//! and no untrue "resolved", and has the true state when it is back. A working integration beside it must equal the
-//! model. No node fails in a life (generated test case) once an integration is slow.
+//! Carillon cuts a request off at other moments than Alertmanager does. So less is asked of it: it gets no alert that
+//! was muted at its flush, no untrue "resolved", and has the true state when it is back. A working integration beside
+//! it must equal the model. No node fails in a life (generated test case) once an integration is slow.
 
 use super::{
     life::{ALERTS, Life, Setting, Step},
@@ -79,7 +79,10 @@ fn was_flushed_as_over(model: &Course, alert: usize, sent: Ms) -> bool {
 fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
     let views = |from: Ms| model.views_of(said.alert.0, from..=sent + BEAT);
 
-    if said.fires && views(sent - BEAT).all(|view| view.is_muted) {
+    // A retry ignores a mute that began after its flush.
+    let last_flush = model.views.range(..sent).rfind(|(_, views)| views[said.alert.0].is_flushed);
+    let due_at = last_flush.map_or(sent, |(at, _)| *at);
+    if said.fires && views(due_at - BEAT).all(|view| view.is_muted) {
         return Some("a slow receiver gets a muted alert");
     }
     if said.fires && !views(0).any(|view| view.fires == Some(true) && !view.is_muted) {
