@@ -48,6 +48,11 @@ impl Memory {
     pub fn attempts(self) -> usize {
         (self.alerts / BUDGET_PER_ATTEMPT).max(256)
     }
+
+    /// Returns how many connections to receivers may be kept open while idle. Each takes about 25 KiB.
+    pub fn idle_connections(self) -> usize {
+        self.attempts() / 4
+    }
 }
 
 /// Returns the bytes of memory that the process may use: the lowest limit of its cgroups (v1 or v2) and of the machine.

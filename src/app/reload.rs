@@ -11,7 +11,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 use xxhash_rust::xxh64::Xxh64;
 
 use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
@@ -77,6 +77,7 @@ pub(super) struct Planner {
     machine: Machine,
     pacers: Pacers,
     kept_mails: KeptMails,
+    idle_places: Arc<Semaphore>,
     metrics: Arc<Metrics>,
 }
 
@@ -100,6 +101,7 @@ impl Planner {
             machine: machine.clone(),
             pacers: env.pacers.clone(),
             kept_mails: env.kept_mails.clone(),
+            idle_places: Arc::new(Semaphore::new(env.memory.idle_connections())),
             metrics: Arc::clone(metrics),
         }
     }
@@ -135,8 +137,9 @@ impl Planner {
             self.machine.random.clone(),
             &self.metrics,
         );
+        let http = ClientOptions { idle_places: Some(Arc::clone(&self.idle_places)), ..context.http };
         let context =
-            BuildContext { pacers: self.pacers.clone(), kept_mails: Some(self.kept_mails.clone()), ..context };
+            BuildContext { http, pacers: self.pacers.clone(), kept_mails: Some(self.kept_mails.clone()), ..context };
 
         let used = config.route.used_receivers();
         let mut integrations = HashMap::with_capacity(used.len());

@@ -515,6 +515,7 @@ fn client(file: Option<&Path>, server_name: &str, clock: &Clock) -> Result<Clien
         random: Random::system(),
         dials: DialMetrics::unregistered().map_err(|error| cannot(&error))?,
         proxy_environment: ProxyEnvironment::from_process(),
+        idle_places: None,
         dry_run: None,
     };
 

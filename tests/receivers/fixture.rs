@@ -42,6 +42,7 @@ pub fn build_sharing(list: &str, pacers: &Pacers) -> Result<Box<dyn Notifier>, B
             random: Random::seeded(7),
             dials: DialMetrics::unregistered().unwrap(),
             proxy_environment: ProxyEnvironment::default(),
+            idle_places: None,
             dry_run: None,
         },
         clock,

@@ -78,6 +78,7 @@ impl Remote {
             random: machine.random.clone(),
             dials: DialMetrics::unregistered()?,
             proxy_environment: ProxyEnvironment::from_process(),
+            idle_places: None,
             dry_run: None,
         };
         Ok(Remote {

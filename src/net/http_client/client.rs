@@ -145,7 +145,7 @@ impl Client {
             headers: CustomHeaders::new(&config.headers)?,
             proxies: Proxies::new(&config.proxy, &options.proxy_environment)?,
             connector,
-            pool: Pool::new(options.clock.clone()),
+            pool: Pool::new(options.clock.clone(), options.idle_places.clone()),
             drains: Arc::new(Semaphore::new(DRAINS_MAX)),
             body_time: DoublingTimeout::default(),
             follow_redirects: config.follow_redirects,

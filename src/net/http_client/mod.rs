@@ -34,11 +34,12 @@ mod unanswered;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Method, header::CONTENT_TYPE};
 use prometheus::{IntCounterVec, Opts};
+use tokio::sync::Semaphore;
 
 use crate::base::{clock::Clock, random::Random};
 
@@ -66,6 +67,8 @@ pub struct ClientOptions {
     pub dials: DialMetrics,
     /// The process's proxy variables, for clients with `proxy_from_environment`.
     pub proxy_environment: ProxyEnvironment,
+    /// If set, each idle HTTP/1 connection holds one of these permits, and a connection that gets none is closed.
+    pub idle_places: Option<Arc<Semaphore>>,
     /// If set, clients describe each request instead of sending it.
     pub dry_run: Option<DryRun>,
 }

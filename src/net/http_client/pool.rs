@@ -18,7 +18,10 @@ use hyper::{
 };
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::time::Instant;
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
 
 use super::{
     connect::Connection,
@@ -162,6 +165,7 @@ struct Idle {
     sender: Sender,
     unanswered: Arc<Unanswered>,
     since: Instant,
+    _place: Option<OwnedSemaphorePermit>,
 }
 
 impl Idle {
@@ -182,12 +186,14 @@ struct State {
 
 pub(super) struct Pool {
     clock: Clock,
+    /// Limits the idle connections of all pools that share it.
+    places: Option<Arc<Semaphore>>,
     state: Mutex<State>,
 }
 
 impl Pool {
-    pub(super) fn new(clock: Clock) -> Arc<Self> {
-        Arc::new(Pool { clock, state: Mutex::default() })
+    pub(super) fn new(clock: Clock, places: Option<Arc<Semaphore>>) -> Arc<Self> {
+        Arc::new(Pool { clock, places, state: Mutex::default() })
     }
 
     /// Returns the most recently used pooled connection to the server that `key` identifies, skipping those that are
@@ -231,7 +237,9 @@ impl Pool {
         if state.idle.len() >= IDLE_COUNT_MAX {
             state.idle.remove(0);
         }
-        state.idle.push(Idle { key, sender, unanswered, since: self.clock.monotonic() });
+        let places = self.places.clone().filter(|_| !sender.is_http2());
+        let Ok(place) = places.map(Semaphore::try_acquire_owned).transpose() else { return };
+        state.idle.push(Idle { key, sender, unanswered, since: self.clock.monotonic(), _place: place });
 
         if !state.reaping {
             state.reaping = true;

@@ -191,6 +191,25 @@ async fn a_connection_idle_for_five_minutes_is_closed() {
 }
 
 #[tokio::test]
+async fn clients_together_keep_no_more_idle_connections_than_they_have_places() {
+    let server = Server::start(|_| Answer::ok()).await;
+    let mut options = options();
+    options.idle_places = Some(tokio::sync::Semaphore::new(1).into());
+    let [first, second] = [(); 2].map(|()| Client::new(&plain(), "test", &options).unwrap());
+
+    for client in [&first, &second, &first, &second] {
+        client.send(post(server.url("/"))).await.unwrap();
+    }
+    assert_eq!(server.connections(), 3);
+
+    drop(first);
+    for _ in 0..2 {
+        second.send(post(server.url("/"))).await.unwrap();
+    }
+    assert_eq!(server.connections(), 4);
+}
+
+#[tokio::test]
 async fn connections_are_counted_from_start_to_end() {
     let server = Server::start(|_| Answer::ok()).await;
     let options = options();

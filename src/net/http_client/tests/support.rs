@@ -245,6 +245,7 @@ pub(crate) fn options() -> ClientOptions {
         random: Random::seeded(7),
         dials: DialMetrics::unregistered().unwrap(),
         proxy_environment: ProxyEnvironment::default(),
+        idle_places: None,
         dry_run: None,
     }
 }
