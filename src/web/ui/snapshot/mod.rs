@@ -236,8 +236,8 @@ struct CacheState {
 struct Cached {
     made_at: Instant,
     snapshot: Arc<Snapshot>,
-    /// The task that empties the cache after [`STALE_AGE_MAX`], because a snapshot keeps its alerts in memory. It is
-    /// aborted when dropped.
+    /// The task that empties the cache after [`STALE_AGE_MAX`], or after [`CACHE_AGE_MAX`] when memory is short,
+    /// because a snapshot keeps its alerts in memory. It is aborted when dropped.
     _expiry: JoinSet<()>,
 }
 
@@ -271,10 +271,13 @@ impl SnapshotCache {
         }
 
         let _guard = self.refresh_lock.lock().await;
-        match self.cached(CACHE_AGE_MAX) {
-            Some((snapshot, _)) => snapshot,
-            None => self.refresh(self.generation()).await,
+        if let Some((snapshot, _)) = self.cached(CACHE_AGE_MAX) {
+            return snapshot;
         }
+
+        // The old one goes first, so that there is no need for the memory of both.
+        self.lock().cached = None;
+        self.refresh(self.generation()).await
     }
 
     /// Takes a new snapshot. It replaces the cached one, and supersedes any that is being taken.
@@ -284,7 +287,7 @@ impl SnapshotCache {
             return Arc::new(Snapshot::of(&self.sources));
         }
 
-        self.lock().generation += 1;
+        self.clear();
         self.refresh(self.generation()).await
     }
 
@@ -326,8 +329,9 @@ impl SnapshotCache {
         if state.generation == generation {
             let made_at = self.sources.clock.monotonic();
             let cache = Arc::downgrade(&self.state);
+            let is_crowded = self.sources.alerts.is_crowded(snapshot.now);
             let expire = async move {
-                tokio::time::sleep(STALE_AGE_MAX).await;
+                tokio::time::sleep(if is_crowded { CACHE_AGE_MAX } else { STALE_AGE_MAX }).await;
                 if let Some(cache) = cache.upgrade() {
                     cache.lock().cached.take_if(|cached| cached.made_at == made_at);
                 }
@@ -500,5 +504,19 @@ mod tests {
 
         tokio::time::sleep(STALE_AGE_MAX + Duration::from_secs(1)).await;
         assert_eq!(Arc::strong_count(&first), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_snapshot_is_kept_for_suggestions_when_memory_is_short() {
+        let api = api(CONFIG);
+        let cache = SnapshotCache::new(&api);
+        post_many(&api, "a", CACHE_FROM).await;
+        api.alerts.set_memory_max(api.alerts.memory_used() / 10 * 11);
+        post_many(&api, "b", 1).await;
+
+        let snapshot = cache.snapshot().await;
+        assert_eq!(Arc::strong_count(&snapshot), 2);
+        tokio::time::sleep(CACHE_AGE_MAX + Duration::from_secs(1)).await;
+        assert_eq!(Arc::strong_count(&snapshot), 1);
     }
 }
