@@ -16,13 +16,14 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 6] = [
+const SCRIPTED: [(&str, i64); 7] = [
     ("format-6-36bad68", 1_798_728_554),
     ("format-7", 1_798_728_554),
     ("format-7-b6f6bc94", 1_798_807_708),
     ("format-7-733f1b0f", 1_798_870_872),
     ("format-7-0c946763", 1_798_997_382),
     ("format-7-271f3b4b", 1_799_124_574),
+    ("format-7-3479bf7f", 1_799_140_100),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -142,6 +143,7 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
         ("format-7-733f1b0f", Some("Surplus")),
         ("format-7-0c946763", Some("Surplus")),
         ("format-7-271f3b4b", Some("Surplus")),
+        ("format-7-3479bf7f", Some("Surplus")),
     ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
