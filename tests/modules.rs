@@ -15,8 +15,8 @@ const FILES_MAX: usize = 21;
 const PARTS: [(&str, &str); 6] = [
     (
         "base",
-        "durations clock tasks pauses random host_port sockets blocking shrink spelling time_zones metrics logging \
-         files storage",
+        "durations clock tasks pauses random host_port sockets blocking shrink spelling time_zones files metrics \
+         logging storage",
     ),
     ("go", "text json url re2 yaml"),
     ("net", "settings trace tls http_client otlp web_file"),
@@ -33,7 +33,7 @@ const FILES: [(&str, &str); 5] = [
     ("routing", "tree mismatches watches plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content between_flushes"),
-    ("delivery", "attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
+    ("delivery", "attempt next_attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
     ("dispatch", "catch_up undelivered flush attempt runner"),
 ];
 
