@@ -21,7 +21,8 @@ use crate::cluster::{
 /// The maximum number of simultaneous changes that are gossiped. Larger bursts go over TCP, because a packet holds only
 /// about four changed records.
 const GOSSIPED_AT_ONCE: usize = 8;
-/// How long a TCP batch of changed records is delayed, so that more changes can join it.
+/// How long a TCP batch of changed records is delayed, so that more changes can join it. Changes of private records
+/// that follow each other within this time are a burst.
 const BATCH_WAIT: Duration = Duration::from_millis(10);
 /// How long the acknowledgement of a peer's changed records is delayed, so that it can cover more of them.
 const ACK_WAIT: Duration = Duration::from_millis(200);

@@ -2,6 +2,7 @@
 //!
 //! An HTTP/1 connection serves one request at a time and returns to the pool when the response has been read; an HTTP/2
 //! connection is shared. Idle connections are closed after five minutes, or oldest first when there are too many.
+//! Clients can also share a limit on their idle connections. At that limit, a connection is closed instead of kept.
 //! docs/developing/dependencies.md says why this is not hyper-util's pool.
 
 use std::{
