@@ -133,7 +133,9 @@ fn the_wall_names_a_new_critical_alert_only_while_it_fires() {
     window.go(&format!("http://{}/alerts?wall=1", server.address));
 
     let alerts = [firing("A", "1", "critical", 30), firing("B", "1", "critical", 30)];
-    server.post_alerts(&json!(alerts));
+    server.post_alerts(&json!([alerts[0]]));
+    window.see_text(".pill", "1 new critical: A");
+    server.post_alerts(&json!([alerts[1]]));
     window.see_text(".pill", "2 new critical");
 
     let [first, second] = alerts.map(resolved);

@@ -16,8 +16,8 @@ const MOVE_PX = 4, REACTION_MS = 2000;
 /** A page that does not renew its content says how old it is after this time, or as soon as its header changes. */
 const OLD_MS = 60000;
 const HEADER_PARTS = ['#standing', '[data-firing]', '[data-silences]', '#health'];
-/** While a wall screen names new critical alerts: the critical alerts from before those, and when the notice ends. */
-let wallNews;
+/** For each update whose new critical alerts a wall screen still names: the critical alerts before it, and until when. */
+let wallNews = [];
 
 /** Whether the user has opened (true) or closed (false) a <details>, by its id. */
 const toggledByUser = new Map();
@@ -324,10 +324,11 @@ function showWallNews(update) {
   const before = $('#critical'), now = $('#critical', update), added = newCriticalText(before, now);
   before.replaceWith(now);
   if (added) {
-    wallNews = { before, until: Date.now() + WALL_NEWS_MS };
+    wallNews.push({ before, until: Date.now() + WALL_NEWS_MS });
     soundAlarm(added);
   }
-  showNews(Date.now() < wallNews?.until ? newCriticalText(wallNews.before, now) : '');
+  wallNews = wallNews.filter(news => Date.now() < news.until);
+  showNews(wallNews.length ? newCriticalText(wallNews[0].before, now) : '');
 }
 
 async function applyUpdate(update, rows) {
