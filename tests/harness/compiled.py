@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import uuid
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -24,7 +25,8 @@ def compiled(source, *command):
     program = target() / "harness" / f"{source.stem}-{hashlib.sha256(source.read_bytes()).hexdigest()[:16]}"
     if not program.exists():
         program.parent.mkdir(parents=True, exist_ok=True)
-        own = f"{program}.{os.getpid()}"
+        # Runs in pid namespaces of their own all have the same pid.
+        own = f"{program}.{uuid.uuid4().hex}"
         subprocess.run([*command, "-o", own, str(source)], check=True)
         os.replace(own, program)
     return str(program)
