@@ -14,7 +14,7 @@ WEB_PORT, CLUSTER_PORT = 17093, 17094
 GROUP_INTERVAL = 20
 CONFIG = """\
 route: {{receiver: hook, group_by: [alertname], group_wait: 2s, group_interval: {interval}s, repeat_interval: 4h}}
-receivers: [{{name: hook, webhook_configs: [{{url_file: url}}]}}]
+receivers: [{{name: hook, webhook_configs: [{{url: 'http://127.0.0.1:{port}/'}}]}}]
 """
 TLS_CONFIG = """\
 tls_server_config: {cert_file: node.pem, key_file: node.key, client_ca_file: ca.pem, client_auth_type: RequireAndVerifyClientCert}
@@ -49,7 +49,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
         cluster = self.server.cluster
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         alerts = {alert["labels"]["alert"]: alert["status"] for alert in body["alerts"]}
-        sender = cluster.processes[int(self.path[1:])]
+        sender = cluster.processes[int(body["externalURL"].removeprefix("http://process-"))]
         notification = Notification(time.time(), sender, body["groupLabels"]["alertname"], alerts, cluster.options.delay)
         cluster.notifications.append(notification)
         time.sleep(cluster.options.delay)
@@ -78,13 +78,14 @@ class Node:
 
     def start(self, program):
         cluster, options, config = self.cluster, self.cluster.options, self.directory / "config.yml"
-        # Nodes share alerts only if their configurations are equal.
-        config.write_text(CONFIG.format(interval=GROUP_INTERVAL))
-        (self.directory / "url").write_text(f"http://127.0.0.1:{cluster.receiver.server_port}/{len(cluster.processes)}")
+        # Nodes share alerts only if their receivers' URLs are equal, so the external URL names the sender.
+        config.write_text(CONFIG.format(interval=GROUP_INTERVAL, port=cluster.receiver.server_port))
+        external_url = f"http://process-{len(cluster.processes)}"
         self.process = Process(program, self.number, time.time(), is_replacement=self.process is not None)
         cluster.processes.append(self.process)
         command = [options.bin if program == "carillon" else options.vs, f"--config.file={config}",
                    f"--storage.path={self.directory}/data", f"--web.listen-address={self.host}:{WEB_PORT}",
+                   f"--web.external-url={external_url}",
                    f"--cluster.listen-address={self.host}:{CLUSTER_PORT}", f"--cluster.peer-timeout={options.peer_timeout}s",
                    *(f"--cluster.peer={host}:{CLUSTER_PORT}" for host in self.peers), *options.flag]
         if options.names:
