@@ -98,6 +98,21 @@ class Notifications(unittest.TestCase):
         made = record([(10, 11.8)], [request(11, FIRING), request(13, RESOLVED)])
         self.assertEqual(verdicts(made)["firing never notified"], {None})
 
+    def test_the_end_of_a_silence_explains_one_message_of_its_group(self):
+        alerts = [LABELS, {"alertname": "B"}, {"alertname": "C"}]
+
+        def all_fire(at):
+            made = request(at, FIRING)
+            made["message"]["alerts"] = [{**made["message"]["alerts"][0], "labels": labels} for labels in alerts]
+            return made
+
+        for times, expected in (([21], "snooze"), ([21, 22], None), ([31], None)):
+            made = record(theirs=[all_fire(11)], ours=map(all_fire, [11, *times]))
+            made["life"]["alerts"] = alerts
+            made["said"] = [(10, 10, number, 0, 100, "n") for number in range(3)]
+            made["spans"] = [("s0", 12, 20, [["alertname", "=~", "B|C"]])]
+            self.assertEqual(verdicts(made)["notified again without news"], {expected})
+
 
 class Api(unittest.TestCase):
     def test_a_restart_explains_only_more_silences(self):

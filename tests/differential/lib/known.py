@@ -64,17 +64,26 @@ def has_twins(config):
 def snoozes(record, finding):
     """How many of the finding's messages come at the first flush after a silence of a group_interval or more (within 0.5 s).
     A silence's end explains one message for each alert and route."""
-    truth, used = Truth(record), set()
-    for at, alert in finding["cases"]:
-        routes = truth.routes(alert, at, finding["where"].split("/")[0])
+    truth, used, count = Truth(record), set(), 0
+
+    def unused_end(alert, at):
         silenced = [(start, until) for _, start, until, matchers in truth.spans if fits(matchers, truth.alerts[alert])]
-        for place, route in enumerate(routes):
+        for place, route in enumerate(truth.routes(alert, at, finding["where"].split("/")[0])):
             slack = route["interval"] + 0.5
             ends = [until for start, until in silenced if until - start > route["interval"] - 0.5 and 0 <= at - until < slack]
             if ends and (alert, place, max(ends)) not in used:
-                used.add((alert, place, max(ends)))
-                break
-    return len(used)
+                return alert, place, max(ends)
+        return None
+
+    for at, _ in finding["cases"]:
+        # A case names only one alert of its message, and the silence may have muted another.
+        firing = {truth.number(alert) for event in record["notified"][finding["worse"]]
+                  if event["at"] == at and f"{event['receiver']}/{event['index']}" == finding["where"]
+                  for alert in event["message"]["alerts"] if alert["status"] == "firing"}
+        ends = {unused_end(alert, at) for alert in firing} - {None}
+        used |= ends
+        count += bool(ends)
+    return count
 
 
 def was_refused(record, finding):
