@@ -17,6 +17,9 @@ from .namespace import DEPLOY, Namespace, Object, output, resource, until
 SECRET_FLAG = "--cluster.secret-file=/etc/alertmanager/secrets/carillon-cluster/secret"
 EXTRA_FILE = "/etc/alertmanager/secrets/carillon-extra/extra.yml"
 EXTRA_FLAG = f"--config.extra-file={EXTRA_FILE}"
+LOGIN = {"username": "alice", "password": "secret"}
+LOGIN_HEADER = "Basic " + base64.b64encode("{username}:{password}".format_map(LOGIN).encode()).decode()
+PASSWORD_HASH = "$2y$04$njfuQHLdkMPSE4sFIYohtO8OyhACYpjhuUsbK92EmOAfDbgBwcRd6"
 
 
 @dataclass(frozen=True)
@@ -34,6 +37,7 @@ class Install:
     """A StatefulSet and its Service. `deploy` creates or changes them, and waits for the rollout."""
 
     name = service = ""
+    has_login = False
     changes: Sequence[Callable[[Object], object]] = ()  # Each edits the StatefulSet's spec, except in the chart.
 
     def __init__(self, namespace: Namespace, program: Program, config: Object) -> None:
@@ -55,12 +59,11 @@ class Install:
         found = self.namespace.pods(self.name)
         return [pod for pod in found if "statefulset.kubernetes.io/pod-name" in pod["metadata"]["labels"]]
 
-    @staticmethod
-    def call(pod: Object, path: str, body: Any = None, timeout: float = 5) -> Response:
+    def call(self, pod: Object, path: str, body: Any = None, timeout: float = 5) -> Response:
         """GET, or POST if there is a body."""
         prefix = pod["metadata"].get("annotations", {}).get("carillon/route-prefix", "").rstrip("/")
-        return request(pod["status"]["podIP"], 9093, "GET" if body is None else "POST", prefix + path, body,
-                       {"Content-Type": "application/json"}, timeout)
+        headers = {"Content-Type": "application/json"} | ({"Authorization": LOGIN_HEADER} if self.has_login else {})
+        return request(pod["status"]["podIP"], 9093, "GET" if body is None else "POST", prefix + path, body, headers, timeout)
 
     def look(self) -> None:
         """Notes how each pod sees the cluster."""
@@ -110,6 +113,19 @@ class Kustomize(Install):
         self.changes, self.components, self.secret = changes, [], secrets.token_hex(16)
         shutil.copytree(DEPLOY, namespace.out / "deploy")
         self.set_secret(self.secret)
+
+    def use_login_instead_of_secret(self) -> None:
+        def change(spec: Object) -> None:
+            server = spec["template"]["spec"]["containers"][0]
+            server["args"] = [flag for flag in server["args"] if not flag.startswith("--cluster.secret-file=")]
+            server["args"].append("--web.config.file=/etc/alertmanager/secrets/web.yml")
+            if self.program.name == "alertmanager":  # Its probes need the login too.
+                for probe in "startupProbe", "livenessProbe", "readinessProbe":
+                    server[probe]["httpGet"]["httpHeaders"] = [{"name": "Authorization", "value": LOGIN_HEADER}]
+
+        web = {"basic_auth_users": {LOGIN["username"]: PASSWORD_HASH}}
+        self.namespace.apply(resource("Secret", "carillon-secrets", stringData={"web.yml": json.dumps(web)}))
+        self.changes, self.has_login = [*self.changes, change], True
 
     def deploy(self) -> None:
         tree = self.namespace.out / "deploy/kubernetes"
@@ -171,7 +187,7 @@ class Operator(Install):
         self.before_rollout()
         self.namespace.note(f"operator: {self.program.name} {self.additional_args}")
         self.namespace.apply(
-            resource("Secret", "generated", data={"alertmanager.yaml.gz": generated}),
+            resource("Secret", f"{self.name}-generated", data={"alertmanager.yaml.gz": generated}),
             resource("Secret", "web", data={"web-config.yaml": ""}),
             resource("Service", self.service,
                      spec={"clusterIP": "None", "publishNotReadyAddresses": True, "selector": labels, "ports": ports}),
@@ -219,7 +235,7 @@ class Operator(Install):
                               "readOnly": True}]}
         return {"terminationGracePeriodSeconds": 120, "initContainers": [reloader("init-config-reloader", unpack)],
                 "containers": [server, reloader("config-reloader", watch)],
-                "volumes": [{"name": "config", "secret": {"secretName": "generated"}},
+                "volumes": [{"name": "config", "secret": {"secretName": f"{self.name}-generated"}},
                             {"name": "web", "secret": {"secretName": "web"}},
                             {"name": "sealing", "secret": {"secretName": "carillon-cluster", "optional": True}},
                             {"name": "extra", "secret": {"secretName": "carillon-extra", "optional": True}},

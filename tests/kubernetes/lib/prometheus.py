@@ -6,7 +6,7 @@ import urllib.parse
 import yaml
 from harness import request
 
-from .installs import Install
+from .installs import LOGIN, Install
 from .judge import LOOKBACK
 from .namespace import DEPLOY, Object, resource, until
 
@@ -20,6 +20,9 @@ class Prometheus:
         config = yaml.safe_load((DEPLOY / "kubernetes/prometheus.yml").read_text()
                                 .replace("carillon;web", f"{install.service};(web|http)"))
         config.update({"global": {"scrape_interval": "15s", "evaluation_interval": "15s"}, "rule_files": ["*.rules"]})
+        if install.has_login:
+            for client in config["alerting"]["alertmanagers"] + config["scrape_configs"]:
+                client["basic_auth"] = LOGIN
         config["scrape_configs"].append({"job_name": "source", "scrape_interval": "3s", "static_configs": [{"targets": [source]}]})
         rule = {"alert": "Problem", "expr": f"last_over_time(problem[{LOOKBACK}s])"}
         rbac = "rbac.authorization.k8s.io"

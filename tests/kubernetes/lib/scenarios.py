@@ -1,10 +1,12 @@
 """The scenarios. Each states which faults it allows Carillon, and why; the others must not occur."""
+import base64
 import concurrent.futures
 import contextlib
 import ipaddress
 import json
 import pathlib
 import random
+import re
 import secrets
 import subprocess
 import threading
@@ -142,6 +144,25 @@ def empty_dir(run: Run) -> None:
     """rollout restart without claims"""
     run.start(cached(run, run.kustomize(without_claims)))
     run.install.restart()
+    run.wait(20)
+
+
+@scenario(ALL_NEW)
+def logins(run: Run) -> None:
+    """rollout restart with a login, and without claims and the cluster's secret"""
+    install = run.kustomize(without_claims)
+    install.use_login_instead_of_secret()
+    run.start(cached(run, install))
+    install.restart()
+
+    pods = install.pods()
+    run.expect("each pod asks for the login", all(
+        request(pod["status"]["podIP"], 9093, "GET", "/api/v2/alerts").status == 401 for pod in pods))
+    if run.program.name == "carillon":
+        for number, pod in enumerate(pods):
+            install.call(pod, "/api/v2/alerts", [alert("Storm", ends=600, number=str(number))])
+        until("each pod has the alerts that were posted to the others", lambda: all(
+            len(install.call(pod, "/api/v2/alerts?filter=alertname%3DStorm").json()) == len(pods) for pod in pods), 10)
     run.wait(20)
 
 
@@ -442,17 +463,44 @@ def operator_back(run: Run) -> None:
 
 @scenario(ALL_NEW)
 def operator_seal(run: Run) -> None:
-    """operator: the cluster's secret is added by rolling restarts, without claims"""
-    install, secret = cached(run, run.operator()), secrets.token_hex(16)
+    """operator: the script cluster-secret adds the secret by rolling restarts, without claims"""
+    def script(step: str) -> None:
+        install.before_rollout()
+        output(DEPLOY / "kubernetes/cluster-secret", step, run.namespace.name, install.name)
+
+    install = cached(run, run.operator())
     run.start(install)
+
+    script("create")
     install.additional_args = [SECRET_FLAG]
-    for step, lines in enumerate([("none", secret), (secret, "none"), (secret,)]):
-        install.set_secret(*lines)
-        if step == 0 and run.program.knows(SECRET_FLAG):
-            install.deploy()
-        else:
-            install.restart()
+    if run.program.knows(SECRET_FLAG):
+        install.deploy()
+    else:
+        install.restart()
+    script("enable")
+
+    lines = base64.b64decode(run.namespace.get("api/v1", "secrets/carillon-cluster")["data"]["secret"]).split()
+    run.expect("the pods accept only the secret", len(lines) == 1 and lines != [b"none"])
     run.wait(30)
+
+
+@scenario()
+def operator_shadow(run: Run) -> None:
+    """operator: the shadow's pod reads three Alertmanagers, which notify in both columns"""
+    install = run.operator()
+    install.program = run.setting.alertmanager
+    run.start(install)
+    if run.program.name != "carillon":
+        return
+
+    pod = yaml.safe_load((DEPLOY / "kubernetes/shadow.yaml").read_text().replace("monitoring", run.namespace.name))
+    pod["spec"]["containers"][0]["image"] = run.program.image
+    run.namespace.apply(pod)
+    run.wait(120)
+
+    report = run.namespace.kubectl("exec", "carillon-shadow", "--", "amtool", "--alertmanager.url=http://127.0.0.1:9095", "report")
+    (run.namespace.out / "report").write_text(report)
+    run.expect("the shadow has compared, and found nothing missed", re.search(r"[1-9]\d* the same, 0 missed", report))
 
 
 @scenario()
