@@ -251,7 +251,17 @@ impl Directory {
     }
 
     fn inode(&self, name: &str) -> io::Result<(u64, u64)> {
-        self.file(name).metadata().map(|about| (about.dev(), about.ino()))
+        let path = self.file(name);
+        // `metadata` also asks for the file's times. Since Linux 6.13 the next write then updates the inode, which makes
+        // each sync of the journal take half as long again.
+        #[cfg(target_os = "linux")]
+        {
+            use rustix::fs::{AtFlags, CWD, StatxFlags, makedev, statx};
+            if let Ok(about) = statx(CWD, &path, AtFlags::empty(), StatxFlags::INO) {
+                return Ok((makedev(about.stx_dev_major, about.stx_dev_minor), about.stx_ino));
+            }
+        }
+        path.metadata().map(|about| (about.dev(), about.ino()))
     }
 
     fn note_opened(&self, name: &'static str) -> io::Result<()> {
