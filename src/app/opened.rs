@@ -160,7 +160,7 @@ impl Opened {
         }
 
         if let Err(error) = self.store.close().await {
-            tracing::error!(err = %error, "the store could not be closed cleanly; what was acknowledged is on disk");
+            tracing::error!(err = %error, "the store could not be closed cleanly");
         }
     }
 }
