@@ -79,6 +79,30 @@ class Judge(unittest.TestCase):
         self.check([msg(2, "n0", ("a", 1, F)), msg(52, "n0", ("a", 1, R)), msg(92, "n0", ("a", 2, F))],
                    expected=3, lost=0, duplicates=0, stale_firing=0)
 
+    def test_closing_an_incident_with_a_firing_alert_is_spurious(self):
+        self.o.record(0, [("b", 1)], L, True)
+        self.o.record(20, [("a", 1)], L, False)
+        first = msg(2, "n0", ("a", 1, F), ("b", 1, F))
+        self.check([first, msg(22, "n1", ("a", 1, R))], spurious_notifications=1)
+        self.check([first, msg(22, "n1", ("a", 1, R), ("b", 1, F))], spurious_notifications=0)
+
+    def test_an_alert_that_was_not_notified_yet_keeps_no_incident_open(self):
+        self.o.record(20, [("a", 1)], L, False)
+        self.o.record(21, [("b", 1)], L, True)
+        self.check([msg(2, "n0", ("a", 1, F)), msg(22, "n0", ("a", 1, R)), msg(27, "n0", ("b", 1, F))],
+                   spurious_notifications=0, lost=0)
+
+    def test_a_first_page_after_two_minutes_is_late(self):
+        self.check([msg(120, "n0", ("a", 1, F))], late=0)
+        self.check([msg(121, "n0", ("a", 1, F))], late=1, lost=0)
+        self.check([], late=0, lost=1)
+
+    def test_a_page_to_another_site_notifies_nobody(self):
+        page = msg(2, "n0", ("a", 1, F))
+        page["msg"]["alerts"][0]["labels"]["site"] = "east"
+        self.check([dict(page, path="/east/key")], misrouted=0, lost=0)
+        self.check([dict(page, path="/west/key")], misrouted=1, lost=1)
+
     def test_silenced(self):
         self.o.silence("muted", 5)
         self.o.record(10, [("s", 1)], L, True)

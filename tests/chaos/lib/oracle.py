@@ -6,13 +6,23 @@ true in the same call are one expected notification.
 
 A notification is
   useful    when it says at least one true fact that no earlier one notified,
-  spurious  when it says "resolved" of an alert that is firing in the oracle,
+  spurious  when it says "resolved" of an alert that is firing in the oracle, or
+            lists no firing alert while one that the receiver knows still fires,
+  misrouted when it has an alert of another site; it then notifies nothing,
   duplicate when it says nothing new (and is not spurious),
   stale     (a kind of duplicate) when it says "firing" of an episode whose
             "resolved" has already been notified.
 The repeat interval is far longer than any run, so no repeat is ever due.
 """
 import collections
+
+LATE = 120.0                            # seconds from an alert's first post to its first page
+
+
+def is_misrouted(r):
+    """The URL of a site's receiver begins with the value of its alerts' label `site`."""
+    sites = {a["labels"]["site"] for a in r["msg"].get("alerts", []) if "site" in a["labels"]}
+    return any(not r["path"].startswith("/%s/" % site) for site in sites)
 
 
 class Oracle:
@@ -41,6 +51,14 @@ class Oracle:
     def silence(self, group, since):
         self.silenced.append((group, since))
 
+    def has_open_firing(self, groups, t):
+        """Whether an alert of these groups was notified as firing, and still fires at `t`."""
+        def has_ended(f):
+            end = self.index.get(("resolved", f["key"], f["ep"]))
+            return end is not None and end["t"] <= t + 0.25
+        return any(f["kind"] == "firing" and f["group"] in groups and f["notified"] is not None and not has_ended(f)
+                   for f in self.facts)
+
     def judge(self, log, accept_aborted=True, mute_groups=()):
         """accept_aborted: a request read in full counts as delivered even when
         the client went away before the answer (an e-mail already queued)."""
@@ -48,7 +66,7 @@ class Oracle:
         believed = {}                   # key -> what the receiver was notified last
         out = {"notifications": 0, "by_node": collections.Counter(), "duplicates": 0, "spurious_notifications": 0,
                "spurious_alerts": 0, "stale_firing": 0, "useful": 0, "aborted": 0, "failed": 0, "silenced_notified": 0,
-               "dup_list": [], "spurious_list": [], "unknown": 0}
+               "dup_list": [], "spurious_list": [], "unknown": 0, "misrouted": 0}
         for f in self.facts:
             f["notified"] = f["answered"] = None
         for r in log:
@@ -59,6 +77,9 @@ class Oracle:
                 continue
             out["notifications"] += 1
             out["by_node"][r["node"]] += 1
+            if is_misrouted(r):
+                out["misrouted"] += 1
+                continue
             new = spurious = stale = False
             groups = set()
             content = []
@@ -93,6 +114,8 @@ class Oracle:
                 if not r["aborted"] and r["code"] == 200 and f["answered"] is None:
                     f["answered"] = r["done"]
             group = ",".join(sorted(map(str, groups)))
+            if not any(a["status"] == "firing" for a in r["msg"].get("alerts", [])):
+                spurious = spurious or self.has_open_firing(groups, r["t"])
             for g, since in self.silenced:
                 if g in groups and r["t"] > since + 1.0:
                     out["silenced_notified"] += 1
@@ -147,6 +170,8 @@ class Oracle:
         out["lost_list"] = [{"group": b[0]["group"], "kind": b[0]["kind"], "t": b[0]["t"],
                              "alerts": [f["key"] for f in b if f["notified"] is None][:4]} for b in lost]
         out["lost_firing"] = sum(1 for b in lost if b[0]["kind"] == "firing")
+        out["late"] = sum(1 for b in batches.values() if b not in lost and b[0]["kind"] == "firing"
+                          and any(f["notified"] - f["t"] > LATE for f in b))
         out["delivered"] = out["expected"] - out["lost"]
         out["notified_after_end"] = sum(1 for f in self.facts if f["kind"] == "firing" and f["notified"] and (
             self.index.get(("resolved", f["key"], f["ep"])) or {"t": f["notified"]})["t"] < f["notified"])
