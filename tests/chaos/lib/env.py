@@ -1,7 +1,6 @@
 """One run: network, cluster, sender, sink, oracle and a journal of events."""
 import json
 import os
-import subprocess
 import time
 
 from . import net as netmod
@@ -34,9 +33,7 @@ class Env:
         os.makedirs(dir, exist_ok=True)
         self.config = os.path.join(dir, "config.yml")
         self.peer_timeout = "15s"
-        self.flags = []
         self.fixed_names = False
-        self.dns_mode = None           # None, "pods" or "headless"
         self.wrapper = {}
         self.kernel_net = False
         self.t0 = time.time()
@@ -45,7 +42,6 @@ class Env:
         self.nodes = []
         self.labels = {}
         self.oracle = Oracle()
-        self.next_ip = 1
 
     def note(self, text):
         t = time.time()
@@ -54,55 +50,23 @@ class Env:
             f.write("%8.2f %.3f %s\n" % (t - self.t0, t, text))
 
     # -- building ------------------------------------------------------------
-    def build(self, n=3, peer_timeout="15s", gw="2s", gi="5s", interval=5.0, lb=False,
-              dns=None, fixed_names=False, flags=()):
+    def build(self, n=3, peer_timeout="15s", gw="2s", gi="5s", interval=5.0, fixed_names=False):
         self.peer_timeout = peer_timeout
         self.gi = float(gi.rstrip("s"))
         self.gw = float(gw.rstrip("s"))
         self.pt = float(peer_timeout.rstrip("s"))
         self.n = n
-        self.flags = list(flags)
         self.fixed_names = fixed_names
-        self.dns_mode = dns
         self.net = netmod.Net(["n%d" % i for i in range(n)], kernel=self.kernel_net)
         with open(self.config, "w") as f:
             f.write(CONFIG % {"gw": gw, "gi": gi, "ip": netmod.HUB_IP})
         self.sink = Sink(netmod.HUB_IP)
         self.nodes = [Node(self, i) for i in range(n)]
-        if dns:
-            self.dns = netmod.Dns()
-            self.dns.start()
-            rc = os.path.join(self.dir, "resolv.conf")
-            with open(rc, "w") as f:
-                f.write("nameserver %s\noptions timeout:1 attempts:2\n" % netmod.HUB_IP)
-            target = os.path.realpath("/etc/resolv.conf")
-            subprocess.run(["mount", "--bind", rc, target], check=True)
-        self.update_names()
-        self.sender = Sender(self, interval=interval, lb=lb)
-
-    def update_names(self, without=()):
         self.sink.node_of_ip.update({n.host: n.name for n in self.nodes})
-        if self.dns_mode:
-            live = [n for n in self.nodes if n not in without]
-            rec = {"am.test": [n.host for n in live]}
-            for n in self.nodes:
-                if n in live:
-                    rec["am-%d.am.test" % n.idx] = [n.host]
-            self.dns.records = rec
+        self.sender = Sender(self, interval=interval)
 
-    def new_ip(self, node):
-        self.next_ip += 1
-        ip = "%s.%d.%d" % (netmod.PREFIX, self.next_ip, node.idx + 1)
-        self.net.set_ip(node.name, ip)
-        node.host = ip
-        self.note("%s has the new address %s" % (node.name, ip))
-
-    def peers_for(self, node):
-        if self.dns_mode == "headless":
-            return ["am.test:9094"]
-        if self.dns_mode == "pods":
-            return ["am-%d.am.test:9094" % n.idx for n in self.nodes]
-        return ["%s:9094" % n.host for n in self.nodes if n is not node]
+    def flags_for(self, node):
+        return ["--cluster.listen-address=0.0.0.0:9094"] + ["--cluster.peer=%s:9094" % n.host for n in self.nodes if n is not node]
 
     def start_all(self):
         for n in self.nodes:

@@ -21,11 +21,10 @@ class Node(harness.Server):
         e = self.env
         # nsenter execs in place, so the pid is the server's own.
         self.wrap = ["nsenter", "--net=/run/netns/" + self.name, "--"] + list(e.wrapper.get(self.name, []))
-        self.args = ["--web.listen-address=:9093", "--cluster.listen-address=0.0.0.0:9094", "--cluster.peer-timeout=" + e.peer_timeout,
-                     "--log.level=" + e.log_level]
+        self.args = ["--web.listen-address=:9093", "--cluster.peer-timeout=" + e.peer_timeout, "--log.level=" + e.log_level]
         if e.fixed_names:
             self.args.append("--cluster.peer-name=" + self.name)
-        self.args += ["--cluster.peer=" + peer for peer in e.peers_for(self)] + list(e.flags)
+        self.args += e.flags_for(self)
         return super().command()
 
     def start(self):

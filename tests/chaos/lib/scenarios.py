@@ -37,59 +37,25 @@ def fill(filler: str) -> None:
         pass                      # nothing more fits
 
 
-# 1 ---------------------------------------------------------------------------
-def steady(e, pt="15s", n=3, groups=50, gi="5s"):
-    e.build(n=n, peer_timeout=pt, gi=gi)
+def burst(e, pt="15s", groups=500):
+    e.build(peer_timeout=pt)
     e.start_all()
     e.by_position()
     gs = G("g", groups)
-    if e.gi > 10:                         # spread, so that the flushes are not in step
-        for g in gs:
-            e.fire([g], per_group=2, quiet=True)
-            e.sleep(e.gi / len(gs))
-        t0 = time.time()
-    else:
-        t0 = e.fire(gs, per_group=2)
-    if groups > 100:
-        peak, empty = 0.0, None
-        while time.time() < t0 + e.gw + e.all_waits():
-            q = [n.metric("alertmanager_cluster_messages_queued") or 0.0 for n in e.nodes]
-            peak = max(peak, sum(q))
-            if peak and sum(q) == 0 and empty is None:
-                empty = gap(time.time() - t0)
-            e.sleep(0.5)
-        e.extra["gossip_queue_peak"] = peak
-        e.extra["gossip_queue_empty_after"] = empty
-    e.sleep(t0 + e.gw + e.all_waits() - time.time())
+    t0 = e.fire(gs, per_group=2)
+    peak, empty = 0.0, None
+    while time.time() < t0 + e.gw + e.all_waits():
+        q = [n.metric("alertmanager_cluster_messages_queued") or 0.0 for n in e.nodes]
+        peak = max(peak, sum(q))
+        if peak and sum(q) == 0 and empty is None:
+            empty = gap(time.time() - t0)
+        e.sleep(0.5)
+    e.extra["gossip_queue_peak"] = peak
+    e.extra["gossip_queue_empty_after"] = empty
     e.resolve(gs, per_group=2)
     e.sleep(e.all_waits() + e.gi)
 
 
-# 2 ---------------------------------------------------------------------------
-def kill9_first(e, pt="15s", names=False):
-    e.build(peer_timeout=pt, fixed_names=names)
-    e.start_all()
-    first, second, third = e.by_position()
-    gs = G("g", 10)
-    t0 = e.fire(gs)
-    e.sleep(t0 + e.gw - 0.3 - time.time())
-    first.kill()
-    e.wait_for(lambda: len(e.sink.snapshot()) >= len(gs), e.gw + e.all_waits())
-    log = e.sink.snapshot()
-    e.extra["first_notified_by_position"] = [second, third].index(
-        next(x for x in (second, third) if x.name == log[0]["node"])) + 1 if log else None
-    e.extra["seconds_until_notified"] = gap(log[0]["t"] - t0) if log else None
-    first.start()
-    e.extra["recover"] = e.wait_ready(60)
-    e.by_position()
-    e.sleep(e.all_waits())            # does the restarted node notify again?
-    n = len(e.sink.snapshot())
-    e.extra["notified_again_after_restart"] = n - len(gs)
-    e.resolve(gs)
-    e.sleep(e.all_waits() + e.gi)
-
-
-# 3 ---------------------------------------------------------------------------
 def kill9_during_send(e, pt="15s"):
     e.build(peer_timeout=pt)
     e.start_all()
@@ -110,7 +76,6 @@ def kill9_during_send(e, pt="15s"):
     e.sleep(e.all_waits())
 
 
-# 4 ---------------------------------------------------------------------------
 def slow_receiver(e, pt="15s", delay=20.0, gi="60s"):
     e.build(peer_timeout=pt, gi=gi)
     e.start_all()
@@ -124,66 +89,6 @@ def slow_receiver(e, pt="15s", delay=20.0, gi="60s"):
         e.sleep(e.gw + e.gi + 2 * e.pt + delay + 6)
 
 
-# 5 ---------------------------------------------------------------------------
-def lb_sender(e, pt="15s", interval=5.0, seconds=180):
-    e.build(peer_timeout=pt, interval=interval, lb=True)
-    e.start_all()
-    e.by_position()
-    gs = G("g", 20)
-    e.fire(gs)
-    e.sleep(seconds)
-
-
-# 6 ---------------------------------------------------------------------------
-def rolling_restart(e, pt="15s", mode="same-ip", gi="5s"):
-    dns = {"same-ip": None, "k8s": "pods", "k8s-headless": "headless", "k8s-ready": "pods"}[mode]
-    e.build(peer_timeout=pt, dns=dns, gi=gi)
-    e.start_all()
-    e.by_position()
-    old = G("old", 20)
-    e.fire(old)
-    e.sleep(e.gw + e.all_waits())
-    recover = []
-    k = 0
-    for n in reversed(e.nodes):           # a StatefulSet goes from the last to the first
-        e.fire(G("roll%d-" % k, 3))
-        e.sleep(1.0)
-        n.stop()
-        k += 1
-        if dns:
-            e.update_names(without=[n])
-            n.wipe()                      # no persistent volume
-            e.new_ip(n)
-        e.fire(G("roll%d-" % k, 3))
-        k += 1
-        e.sleep(3.0)
-        n.start()
-        if dns:
-            e.update_names()
-        e.fire(G("roll%d-" % k, 3))
-        k += 1
-        if mode == "k8s-ready":           # the next one goes as soon as the probe is content
-            t = time.time()
-            r = gap(e.wait_for(n.is_ready, 60, every=0.5) and time.time() - t)
-            e.sleep(1.0)
-            recover.append(r)
-            continue
-        r = e.wait_ready(90)
-        recover.append(r)
-        e.note("%s back and cluster whole after %s s" % (n.name, r))
-        e.fire(G("roll%d-" % k, 3))
-        k += 1
-        e.sleep(4.0)
-    if mode == "k8s-ready":
-        recover.append(e.wait_ready(90))
-    e.extra["recover"] = recover
-    e.sleep(e.gw + e.all_waits())
-    e.by_position()
-    e.resolve(old)
-    e.sleep(e.all_waits() + e.gi)
-
-
-# 7 ---------------------------------------------------------------------------
 def partition(e, pt="15s", seconds=60):
     e.build(peer_timeout=pt)
     e.start_all()
@@ -239,7 +144,6 @@ def partition(e, pt="15s", seconds=60):
                                          "late": sum(len(v) for k, v in per.items() if k.startswith("late"))}
 
 
-# 8 ---------------------------------------------------------------------------
 def lossy(e, pt="15s", kind="loss20", seconds=60):
     e.build(peer_timeout=pt)
     e.start_all()
@@ -248,10 +152,8 @@ def lossy(e, pt="15s", kind="loss20", seconds=60):
     t0 = time.time()
     if kind == "loss20":
         rules = [{"src": names, "dst": names, "drop": 0.2, "delay": 0.2, "jitter": 0.02}]
-    elif kind == "oneway-udp":
-        rules = [{"src": [order[0].name], "dst": names, "proto": "udp", "drop": 1}]
     else:
-        rules = [{"src": names, "dst": names, "proto": "udp", "drop": 1}]
+        rules = [{"src": [order[0].name], "dst": names, "proto": "udp", "drop": 1}]
     e.net.rules(rules)
     e.note("network fault: " + kind)
     seen = []
@@ -273,7 +175,6 @@ def lossy(e, pt="15s", kind="loss20", seconds=60):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 9 ---------------------------------------------------------------------------
 def pause(e, pt="15s", seconds=30):
     e.build(peer_timeout=pt)
     e.start_all()
@@ -299,7 +200,6 @@ def pause(e, pt="15s", seconds=30):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 10 --------------------------------------------------------------------------
 def crash_all(e, pt="15s", settle=1.0):
     e.build(peer_timeout=pt)
     e.start_all()
@@ -332,7 +232,6 @@ def crash_all(e, pt="15s", settle=1.0):
         a["labels"]["group"] != "sil2" for a in r["msg"]["alerts"]))
 
 
-# 11 --------------------------------------------------------------------------
 def clock_skew(e, pt="15s", ahead=120, position=0, interval=5.0):
     e.build(peer_timeout=pt, interval=interval)
     ahead = harness.clock_ahead(ahead)
@@ -363,7 +262,6 @@ def clock_skew(e, pt="15s", ahead=120, position=0, interval=5.0):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 12 --------------------------------------------------------------------------
 def churn(e, pt="15s", seconds=180, groups=200, every=12.0, down=3.0, gi="5s"):
     e.build(peer_timeout=pt, gi=gi)
     e.start_all()
@@ -416,7 +314,6 @@ def churn(e, pt="15s", seconds=180, groups=200, every=12.0, down=3.0, gi="5s"):
     e.sleep(e.all_waits() + e.gi + 2)
 
 
-# 13 --------------------------------------------------------------------------
 def big_cluster(e, pt="15s"):
     e.build(n=7, peer_timeout=pt)
     e.start_all()
@@ -434,26 +331,6 @@ def big_cluster(e, pt="15s"):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 14 --------------------------------------------------------------------------
-def receiver_outage(e, pt="15s", gi="60s", seconds=45):
-    """The receiver answers 503 for a while; every node keeps trying."""
-    e.build(peer_timeout=pt, gi=gi)
-    e.start_all()
-    e.by_position()
-    e.sink.fail = 503
-    t0 = e.fire(G("g", 10))
-    e.sleep(t0 + seconds - time.time())
-    e.sink.fail = 0
-    th = time.time()
-    e.note("receiver works again")
-    e.extra["failed_requests"] = len(e.sink.snapshot())
-    e.sleep(e.gi + 2 * e.pt + 10)
-    log = [r for r in e.sink.snapshot() if r["accepted"]]
-    e.extra["first_after_outage"] = gap(log[0]["t"] - th) if log else None
-    e.extra["by_node"] = {n.name: sum(1 for r in log if r["node"] == n.name) for n in e.nodes}
-
-
-# 15 --------------------------------------------------------------------------
 def partial_partition(e, pt="15s", seconds=30):
     """Two nodes cannot reach each other; the third reaches both."""
     e.build(peer_timeout=pt)
@@ -476,7 +353,6 @@ def partial_partition(e, pt="15s", seconds=30):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 16 --------------------------------------------------------------------------
 def disk_full(e, pt="15s", seconds=10):
     """The disks of all nodes are full for a while."""
     e.build(peer_timeout=pt)
@@ -510,7 +386,6 @@ def disk_full(e, pt="15s", seconds=10):
     e.sleep(e.all_waits() + e.gi)
 
 
-# 17 --------------------------------------------------------------------------
 def disk_full_and_kills(e: Env, pt: str = "15s", gi: str = "10s") -> None:
     """What a node with a full disk has notified is on the disks of the others."""
     e.build(peer_timeout=pt, gi=gi, interval=10.0, fixed_names=True)
@@ -548,23 +423,15 @@ def disk_full_and_kills(e: Env, pt: str = "15s", gi: str = "10s") -> None:
 
 LONG, SHORT = {"pt": "15s"}, {"pt": "2s"}
 SCENARIOS = {
-    "steady": (steady, [LONG, SHORT, {"pt": "15s", "gi": "60s"}, {"pt": "2s", "gi": "40s"},
-                       {"pt": "15s", "groups": 500}], 2, 110),
-    "kill9-first": (kill9_first, [LONG, SHORT, {"pt": "15s", "names": True}], 2, 150),
+    "burst": (burst, [LONG], 2, 110),
     "kill9-during-send": (kill9_during_send, [LONG, SHORT], 2, 130),
     "slow-receiver": (slow_receiver, [
         {"pt": "15s", "delay": 20.0}, {"pt": "15s", "delay": 40.0}, {"pt": "2s", "delay": 20.0},
         {"pt": "60s", "delay": 40.0}, {"pt": "15s", "delay": 20.0, "gi": "5s"}], 2, 160),
-    "lb-sender": (lb_sender, [LONG, SHORT], 2, 200),
-    "rolling-restart": (rolling_restart, [
-        {"pt": "15s", "mode": "same-ip"}, {"pt": "15s", "mode": "k8s"}, {"pt": "15s", "mode": "k8s-headless"},
-        {"pt": "15s", "mode": "k8s-ready"}, {"pt": "2s", "mode": "k8s"},
-        {"pt": "2s", "mode": "k8s", "gi": "40s"}], 2, 230),
     "partition": (partition, [LONG, SHORT], 2, 260),
     "lossy": (lossy, [
         {"pt": "15s", "kind": "loss20"}, {"pt": "2s", "kind": "loss20"},
-        {"pt": "15s", "kind": "oneway-udp"}, {"pt": "2s", "kind": "oneway-udp"},
-        {"pt": "15s", "kind": "udp-blocked"}, {"pt": "2s", "kind": "udp-blocked"}], 2, 180),
+        {"pt": "15s", "kind": "oneway-udp"}, {"pt": "2s", "kind": "oneway-udp"}], 2, 180),
     "pause": (pause, [LONG, SHORT], 2, 170),
     "crash-all": (crash_all, [LONG, SHORT], 2, 170),
     "clock-skew": (clock_skew, [
@@ -572,7 +439,6 @@ SCENARIOS = {
         {"pt": "15s", "position": 0, "interval": 40.0}, {"pt": "15s", "position": 2, "interval": 40.0}], 2, 180),
     "churn": (churn, [LONG, SHORT, {"pt": "2s", "gi": "40s"}], 1, 250),
     "big-cluster": (big_cluster, [LONG, SHORT], 1, 420),
-    "receiver-outage": (receiver_outage, [LONG, SHORT, {"pt": "15s", "gi": "5s"}], 2, 150),
     "partial-partition": (partial_partition, [LONG, SHORT], 2, 190),
     "disk-full": (disk_full, [LONG, SHORT], 2, 170),
     "disk-full-and-kills": (disk_full_and_kills, [LONG, SHORT], 2, 180),

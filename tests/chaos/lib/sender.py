@@ -6,7 +6,6 @@ posts batches with a timeout and drops a batch that fails, because the next
 evaluation sends the alerts again.
 """
 import collections
-import random
 import threading
 import time
 
@@ -18,10 +17,9 @@ RESOLVED_RETENTION = 90.0
 
 
 class Sender:
-    def __init__(self, env, interval=5.0, lb=False, post_timeout=10.0):
+    def __init__(self, env, interval=5.0, post_timeout=10.0):
         self.env = env
         self.interval = interval
-        self.lb = lb
         self.post_timeout = post_timeout
         self.lock = threading.Condition()
         self.alerts = {}            # key -> dict(labels, start, episode, resolved)
@@ -29,8 +27,10 @@ class Sender:
         self.failed = collections.Counter()
         self.sent = collections.Counter()
         self.stopped = False
+        self.down = False
+        self.next_post = time.time() + interval
         self.pool = [n.name for n in env.nodes]    # the nodes that are posted to
-        self.rnd = random.Random(env.seed)
+        self.targets = lambda labels: self.pool    # asked for each rule group at each post
         for n in env.nodes:
             threading.Thread(target=self._loop, args=(n,), daemon=True).start()
         threading.Thread(target=self._tick, daemon=True).start()
@@ -47,11 +47,7 @@ class Sender:
             a = self.alerts[k]
             by_rule[a["labels"].get("rulegroup", "")].append(self._render(k, a, now))
         for batch in by_rule.values():
-            if self.lb:
-                targets = [self.rnd.choice(self.pool)] if self.pool else []
-            else:
-                targets = list(self.pool)
-            for t in targets:
+            for t in self.targets(batch[0]["labels"]):
                 self.queues[t].extend(batch)
         self.lock.notify_all()
 
@@ -70,16 +66,25 @@ class Sender:
             self._enqueue([k for k, _ in keys_labels], now)
         return now, out
 
+    def restart(self, seconds):
+        """Post nothing for so long, as while the rules are pending again. The alerts then have a new start."""
+        self.down = True
+        time.sleep(seconds)
+        now = time.time()
+        with self.lock:
+            self.down = False
+            self.alerts = {k: dict(a, start=now) for k, a in self.alerts.items() if a["resolved"] is None}
+            self._enqueue(list(self.alerts), now)
+
     def _tick(self):
-        nxt = time.time() + self.interval
         while not self.stopped:
-            time.sleep(max(0.0, nxt - time.time()))
-            nxt += self.interval
+            time.sleep(max(0.0, self.next_post - time.time()))
+            self.next_post += self.interval
             now = time.time()
             with self.lock:
                 keys = [k for k, a in self.alerts.items()
                         if a["resolved"] is None or now - a["resolved"] < RESOLVED_RETENTION]
-                if keys:
+                if keys and not self.down:
                     self._enqueue(keys, now)
 
     def _loop(self, node):

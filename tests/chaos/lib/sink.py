@@ -9,20 +9,22 @@ class Sink(harness.HttpMock):
         self.log = harness.Log()
         self.delay = 0.0           # seconds a request takes
         self.fail = 0              # HTTP status to answer instead of 200
+        self.revoked = None        # the end of a path that gets 403
         self.node_of_ip = {}
         super().__init__(host=ip, port=port)
 
     def answer(self, request):
         request.node = self.node_of_ip.get(request.client, request.client)
-        request.accepted = not self.fail
+        refusal = 403 if self.revoked and request.path.endswith(self.revoked) else self.fail
+        request.accepted = not refusal
         try:
             request.message = request.json
         except json.JSONDecodeError:
             request.message = {"alerts": [], "bad": True}
         self.log.add(request)
-        return {"status": self.fail or 200, "body": "ok", "delay": self.delay}
+        return {"status": refusal or 200, "body": "ok", "delay": self.delay}
 
     def snapshot(self):
         """What came so far, as plain data in order of arrival."""
         return [{"t": r.at, "node": r.node, "done": r.done, "aborted": r.aborted, "code": r.status, "accepted": r.accepted,
-                 "msg": r.message} for r in self.log.all()]
+                 "path": r.path, "msg": r.message} for r in self.log.all()]

@@ -1,0 +1,172 @@
+"""What happens to an installation in a cell of the table, and the alerts that come meanwhile."""
+
+import threading
+import time
+from collections.abc import Callable
+
+import harness
+
+from .node import Node
+from .setups import CONFIG, GROUP_INTERVAL_S, POST_INTERVAL_S, SETUPS, Installation
+
+FIRE, END = True, False
+# The second since the event, the group, its alerts, and what they do. The sender repeats its posts just before the
+# event, so a node that a rollout starts hears of an end in `long` before it hears of that group's other alerts.
+# `big` and `rack` are too large for a datagram.
+LOAD = [
+    (-20, "long", range(6), FIRE),
+    (-20, "big", range(30), FIRE),
+    (-20, "whole", range(2), FIRE),
+    (-4, "first", range(2), FIRE),
+    (6, "long", range(1), END),
+    (8, "first", range(2, 3), FIRE),
+    (12, "second", range(3), FIRE),
+    (18, "long", range(1, 2), END),
+    (20, "whole", range(2), END),
+    (33, "long", range(2, 3), END),
+    (36, "rack", range(10), FIRE),
+    (37, "rack", range(10, 20), FIRE),
+    (38, "rack", range(20, 30), FIRE),
+    (42, "big", range(15), END),
+    (60, "first", range(1), END),
+    (75, "rack", range(10), END),
+    (80, "second", range(3), END),
+]
+# A node may hold a "resolved" for this long after its start, and a first page may take this long.
+WAIT_S = 120
+MIN_READY_S = 10
+
+Event = Callable[[Installation], None]
+
+
+def play(setup: Installation, event: str, previous: str) -> None:
+    """`previous` is the program with which the nodes of an upgrade begin."""
+    if event == "upgrade":
+        for node in setup.members:
+            node.binary = previous
+    setup.start_members()
+
+    if event == "sender-restart":
+        restart_sender(setup)
+        return
+
+    begins_at = setup.sender.next_post + 1
+    if begins_at + LOAD[0][0] < time.time():
+        begins_at += POST_INTERVAL_S
+    load = threading.Thread(target=post_load, args=(setup, begins_at), daemon=True)
+    load.start()
+
+    setup.sleep(begins_at - time.time())
+    setup.note(f"event: {event}")
+    DURING_LOAD[event](setup)
+
+    load.join()
+    ends_at = max(setup.last_start + WAIT_S + GROUP_INTERVAL_S + 10, time.time() + WAIT_S)
+    setup.sleep(ends_at - time.time())
+
+
+def post_load(setup: Installation, begins_at: float) -> None:
+    for second, group, members, firing in LOAD:
+        setup.sleep(begins_at + second - time.time())
+        setup.change(group, members, firing)
+
+
+def restart_sender(setup: Installation) -> None:
+    """The alerts expire under a silence, are flushed, and return. A new group must then be notified."""
+    for group, members in (("long", range(6)), ("big", range(30))):
+        setup.change(group, members, FIRE)
+    setup.sleep(15)
+
+    setup.first.add_silence(harness.silence("group=~.*-(long|big)"))
+    for group in {labels["group"] for labels in setup.labels.values()}:
+        setup.oracle.silence(group, time.time())
+    setup.sender.restart(4 * POST_INTERVAL_S + GROUP_INTERVAL_S)
+
+    setup.change("first", range(2), FIRE)
+    setup.sleep(GROUP_INTERVAL_S + 10)
+
+
+def kill_first(setup: Installation) -> None:
+    """The node stays down, unless it is the only one of its site."""
+    setup.kill(setup.first)
+    if setup.setup.sites.count(setup.site_of[setup.first]) == 1:
+        setup.sleep(3)
+        setup.start(setup.first)
+
+
+def add_node(setup: Installation) -> None:
+    if not setup.is_clustered:
+        setup.stop(setup.first)
+        setup.is_clustered = True
+        setup.peers.append(f"{setup.spare.host}:9094")
+        setup.start(setup.first)
+
+    setup.members.append(setup.spare)
+    if setup.setup.has_pods:
+        setup.update_dns_later()
+    setup.start(setup.spare)
+
+
+def rollout(update: Callable[[Installation, Node], None]) -> Event:
+    """Restarts the nodes from the last to the first, as the shipped StatefulSet does."""
+
+    def event(setup: Installation) -> None:
+        for node in reversed(setup.members):
+            setup.stop(node)
+            if setup.setup.has_pods:
+                setup.replace_pod(node)
+            update(setup, node)
+            setup.sleep(1)
+            setup.start(node)
+            setup.sleep(MIN_READY_S)
+
+    return event
+
+
+def upgrade(setup: Installation, node: Node) -> None:
+    node.binary = setup.bin
+
+
+def revoke_key(setup: Installation) -> None:
+    setup.sink.revoked = "/wrong-key"
+    setup.write_key(setup.first, "wrong-key")
+
+
+def cut_off_receiver(setup: Installation) -> None:
+    setup.net.rules([{"src": [setup.first.name], "proto": "tcp", "port": setup.sink.port, "drop": 1}])
+
+
+def refuse(setup: Installation) -> None:
+    setup.sink.fail = 503
+    setup.sleep(45)
+    setup.sink.fail = 0
+
+
+def drop_between_nodes(**rule: object) -> Event:
+    def event(setup: Installation) -> None:
+        names = [node.name for node in setup.members]
+        setup.net.rules([{"src": names, "dst": names, "drop": 1, **rule}])
+
+    return event
+
+
+DURING_LOAD: dict[str, Event] = {
+    "none": lambda _: None,
+    "node-dies": kill_first,
+    "node-added": add_node,
+    "rollout": rollout(lambda *_: None),
+    "new-config": rollout(lambda _, node: node.write_config(CONFIG % "3h")),
+    "new-key": rollout(lambda setup, node: setup.write_key(node, "second-key")),
+    "upgrade": rollout(upgrade),
+    "wrong-key": revoke_key,
+    "no-route": cut_off_receiver,
+    "refusal": refuse,
+    "firewall": drop_between_nodes(proto="tcp", older=True),
+    "no-tcp": drop_between_nodes(proto="tcp"),
+    "no-udp": drop_between_nodes(proto="udp"),
+}
+EVENTS = [*DURING_LOAD, "sender-restart"]
+
+
+def makes_sense(setup: str, event: str) -> bool:
+    return len(SETUPS[setup].sites) > 1 or event not in ("firewall", "no-tcp", "no-udp")

@@ -1,0 +1,185 @@
+"""The installations that the manual describes, and what an operator can do to one."""
+
+import dataclasses
+import enum
+import pathlib
+import random
+import subprocess
+import threading
+import time
+
+from . import net
+from .env import Env
+from .node import Node
+
+GROUP_WAIT_S = 5
+# It exceeds the wait of the last of three Alertmanagers, as the default does.
+GROUP_INTERVAL_S = 40
+POST_INTERVAL_S = 30
+DNS_LAG_S = 30
+
+CONFIG = f"""\
+route:
+  receiver: hook
+  group_by: [site, group]
+  group_wait: {GROUP_WAIT_S}s
+  group_interval: {GROUP_INTERVAL_S}s
+  repeat_interval: %s
+receivers:
+- name: hook
+  webhook_configs:
+  - url_file: url
+"""
+# The login is alice:secret.
+WEB_CONFIG = "basic_auth_users: {alice: '$2b$04$5sUQX0iP1RPwxF6DcGJhMeTkci0OlPMUAf.Z8gaYR/DsFzoXCbbAu'}\n"
+LOGIN = {"Authorization": "Basic YWxpY2U6c2VjcmV0"}
+CLUSTER_SECRET = "q2sVnE0b8mJx5cW7tYhK3uLzR9dAfG1pN6oXiT4eBvM=\n"
+
+
+class Posts(enum.Enum):
+    TO_ALL = "to each node of the site"
+    SPREAD = "through a balancer, each to any node"
+    KEPT = "through a balancer that keeps its connection while the node runs"
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    sites: tuple[str, ...]
+    """The site of each node."""
+    posts: Posts = Posts.TO_ALL
+    has_pods: bool = False
+    """Pods have logins, no cluster secret, a headless name, and a new address and an empty disk at each start."""
+
+
+THREE = ("east",) * 3
+SETUPS = {
+    "single": Setup(("east",)),
+    "machines": Setup(THREE),
+    "spread": Setup(THREE, Posts.SPREAD),
+    "kept": Setup(THREE, Posts.KEPT),
+    "pods": Setup(THREE, has_pods=True),
+    "sites": Setup(("east", "west")),
+}
+
+
+class Installation(Env):
+    """A setup that runs. It has one spare node, which belongs to the first site."""
+
+    def __init__(self, setup: Setup, program: str, folder: str, seed: int) -> None:
+        super().__init__(program, folder, seed=seed, log_level="info")
+        self.setup = setup
+        self.sites = sorted(set(setup.sites))
+        self.is_clustered = len(setup.sites) > 1
+        self.random = random.Random(seed)
+        self.addresses_given = 0
+        self.last_start = time.time()
+
+        count = len(setup.sites)
+        timers = {"gw": f"{GROUP_WAIT_S}s", "gi": f"{GROUP_INTERVAL_S}s", "interval": POST_INTERVAL_S}
+        self.build(n=count + 1, fixed_names=True, **timers)
+        self.members: list[Node] = self.nodes[:count]
+        self.spare: Node = self.nodes[count]
+        self.site_of = dict(zip(self.nodes, (*setup.sites, setup.sites[0]), strict=True))
+        self.peers = [f"{node.host}:9094" for node in self.members]
+        # The nodes that take posts. The first is the one to which a balancer keeps its connection.
+        self.backends: list[Node] = []
+        self.sender.targets = self.targets
+
+        for node in self.nodes:
+            self.install(node)
+        if setup.has_pods:
+            self.serve_dns()
+
+    @property
+    def first(self) -> Node:
+        """The node whose turn it is, and which gets all posts from a balancer that keeps its connection."""
+        return self.members[0]
+
+    def install(self, node: Node) -> None:
+        node.conf_path = f"{node.dir}/config.yml"
+        node.write_config(CONFIG % "4h")
+        self.write_key(node, "first-key")
+        pathlib.Path(node.dir, "web.yml").write_text(WEB_CONFIG)
+        pathlib.Path(node.dir, "cluster-secret").write_text(CLUSTER_SECRET)
+        node.headers = LOGIN if self.setup.has_pods else {}
+
+    def write_key(self, node: Node, key: str) -> None:
+        pathlib.Path(node.dir, "url").write_text(f"{self.sink.url}/{self.site_of[node]}/{key}\n")
+
+    def serve_dns(self) -> None:
+        self.dns = net.Dns()
+        self.dns.records = {"am.test": [node.host for node in self.members]}
+        self.dns.start()
+        self.peers = ["am.test:9094"]
+
+        resolver = pathlib.Path(self.dir, "resolv.conf")
+        resolver.write_text(f"nameserver {net.HUB_IP}\noptions timeout:1 attempts:2\n")
+        subprocess.run(["mount", "--bind", resolver, pathlib.Path("/etc/resolv.conf").resolve()], check=True)
+
+    def update_dns_later(self) -> None:
+        records = {"am.test": [node.host for node in self.members]}
+        lag = threading.Timer(DNS_LAG_S, setattr, (self.dns, "records", records))
+        lag.daemon = True
+        lag.start()
+
+    def flags_for(self, node: Node) -> list[str]:
+        if not self.is_clustered:
+            return ["--cluster.listen-address="]
+
+        flags = ["--cluster.listen-address=0.0.0.0:9094", *(f"--cluster.peer={peer}" for peer in self.peers)]
+        if self.setup.has_pods:
+            return [*flags, "--web.config.file=web.yml"]
+
+        # Alertmanager has no cluster secret.
+        usage = subprocess.run([node.binary, "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        return [*flags, "--cluster.secret-file=cluster-secret"] if b"cluster.secret-file" in usage.stdout else flags
+
+    def targets(self, labels: dict[str, str]) -> list[str]:
+        names = [node.name for node in self.backends if self.site_of[node] == labels["site"]]
+        if self.setup.posts is Posts.SPREAD:
+            self.random.shuffle(names)
+        return names if self.setup.posts is Posts.TO_ALL else names[:1]
+
+    def start_members(self) -> None:
+        for node in self.members:
+            self.start(node)
+        if self.is_clustered and self.wait_ready(90) is None:
+            raise RuntimeError(f"the cluster did not form: {[node.cluster() for node in self.members]}")
+
+    def start(self, node: Node) -> None:
+        node.start()
+        self.last_start = time.time()
+        if not self.wait_for(node.is_ready, 60, every=0.25):
+            raise RuntimeError(f"{node.name} is not ready")
+        self.backends = [*self.backends, node]
+
+    def stop(self, node: Node) -> None:
+        self.backends = [other for other in self.backends if other is not node]
+        node.stop()
+
+    def kill(self, node: Node) -> None:
+        node.kill()
+        self.backends = [other for other in self.backends if other is not node]
+
+    def replace_pod(self, node: Node) -> None:
+        node.wipe()
+        self.addresses_given += 1
+        node.host = f"{net.PREFIX}.{self.addresses_given}.{node.idx + 1}"
+        self.net.set_ip(node.name, node.host)
+        self.sink.node_of_ip[node.host] = node.name
+        self.update_dns_later()
+
+    def change(self, group: str, members: range, firing: bool) -> None:
+        """Lets these alerts of a group begin or end, at each site."""
+        for site in self.sites:
+            name = f"{site}-{group}"
+            # A balancer may give the alerts of two rules to different nodes.
+            rule = f"{name}-{members.start}"
+            keys = [f"{name}-{member}" for member in members]
+            for key in keys:
+                labels = {"alertname": "Chaos", "site": site, "group": name, "instance": key, "rulegroup": rule}
+                self.labels.setdefault(key, labels)
+
+            now, episodes = self.sender.set([(key, self.labels[key]) for key in keys], firing)
+            self.oracle.record(now, episodes, self.labels, firing)
+        self.note(f"{'fire' if firing else 'resolve'} {group} {members.start}..{members.stop - 1}")
