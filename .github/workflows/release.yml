@@ -19,6 +19,10 @@ jobs:
     uses: ./.github/workflows/simulations.yml
   upgrade:
     uses: ./.github/workflows/upgrade.yml
+  table:
+    uses: ./.github/workflows/clusters.yml
+    with:
+      suites: '["table"]'
 
   build:
     runs-on: ubuntu-latest
@@ -73,7 +77,7 @@ jobs:
 
   publish:
     if: github.event_name == 'push'
-    needs: [checks, simulations, upgrade, shipped]
+    needs: [checks, simulations, upgrade, table, shipped]
     runs-on: ubuntu-latest
     container:
       image: rust:1.95-bookworm
