@@ -6,7 +6,7 @@
 //! (docs/developing/notifying.md):
 //!
 //! * a log entry which shows that the notification was sent;
-//! * another process's request in flight, and the retries of a peer that got the alert from its sender;
+//! * another process's request in flight, and the first minute of the retries of a peer that got the post;
 //! * the group's own backoff, a service's rate limit, and the wait for memory for a large message;
 //! * a new `group_wait`, if the group has started over after a request without an answer;
 //! * the turns of nodes that go first: those that got the post, and Alertmanagers that have been notifying the group;

@@ -79,6 +79,20 @@ async fn a_refused_connection_hands_over_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn peers_take_over_after_a_minute_from_the_only_node_that_got_the_post_and_cannot_connect() {
+    for node in [0, 2] {
+        let world = World::named(["n0", "n1", "n2"], RARE_FLUSHES, [0; 3]).await;
+        world.set(Behaviour::ClosedFor(node));
+        let now = world.clock.now();
+        world.post(&[node], "a", now, now + delta(secs(600.0)));
+
+        world.pass(69.0).await;
+        assert_eq!(world.messages(), [""; 0], "n{node}");
+        assert_one_page_within(&world, 8.0, &format!("n{node}")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn nobody_waits_for_the_turn_of_a_node_that_has_died() {
     for behaviour in [Behaviour::RefuseForGood, Behaviour::ConnectAfter([NEVER; 3])] {
         let mut world = at_flush(RARE_FLUSHES, &ALL, behaviour).await;
