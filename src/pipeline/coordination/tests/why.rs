@@ -1,4 +1,4 @@
-//! What the page Why says about a request whose node went down while sending it.
+//! What the page Why says about the requests of other nodes, such as one that went down while it was sending.
 
 use std::time::Duration;
 
@@ -49,8 +49,8 @@ impl World {
         self.why_says(index, "a", "may have come twice").await
     }
 
-    /// Returns the sentences that contain `words` from the page Why for `alert`, on the node at `index`.
-    pub(super) async fn why_says(&self, index: usize, alert: &str, words: &str) -> Vec<String> {
+    /// Returns the page Why for `alert`, on the node at `index`.
+    async fn why(&self, index: usize, alert: &str) -> Value {
         let api = self.node(index).whole.api.clone();
         let ui = Ui::new(UiParts { api, random: Random::seeded(1), external_url: String::new(), flags: Vec::new() });
         let path = format!("/why/{}", Labels::from_pairs([("alertname", alert)]).fingerprint());
@@ -58,8 +58,12 @@ impl World {
 
         let response = ui.handle(Endpoint::of(&path).unwrap(), request, Visitor::default()).await;
         let body = response.into_body().collect().await.unwrap().to_bytes();
-        let answer: Value = serde_json::from_slice(&body).unwrap();
+        serde_json::from_slice(&body).unwrap()
+    }
 
+    /// Returns the sentences that contain `words` from the page Why for `alert`, on the node at `index`.
+    pub(super) async fn why_says(&self, index: usize, alert: &str, words: &str) -> Vec<String> {
+        let answer = self.why(index, alert).await;
         let texts = answer["texts"].as_array().unwrap_or_else(|| panic!("{answer}"));
         let texts = texts.iter().map(|text| text.as_str().unwrap().to_owned());
         texts.filter(|text| text.contains(words)).collect()
@@ -158,4 +162,17 @@ async fn a_slow_request_that_has_failed_gives_no_duplicate_warning() {
     world.pass(20.0).await;
     assert_eq!(world.messages(), ["a/"]);
     assert_eq!(world.duplicate_warnings(2).await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_peers_slow_connection_is_no_failure_but_its_refused_request_is() {
+    for (behaviour, is_failure) in [(Behaviour::ConnectAfter([9.0; 3]), false), (Behaviour::Refuse, true)] {
+        let world = World::new([0; 3]).await;
+        world.set(behaviour);
+        world.fire(&ALL, "a");
+        world.pass(12.0).await;
+
+        let page = world.why(2, "a").await.to_string();
+        assert_eq!(page.contains("Not delivered"), is_failure, "{page}");
+    }
 }
