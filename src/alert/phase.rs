@@ -23,7 +23,7 @@ use chrono::TimeDelta;
 use super::Alert;
 use crate::base::{
     clock::{self, Time, delta},
-    durations::{CLOCK_ERROR, CLOCK_WRONG, HOLD, LONG_LIFETIME},
+    durations::{CLOCK_ERROR, CLOCK_WRONG, GRACE_MAX, HOLD, LONG_LIFETIME},
 };
 
 /// Whether this node treats an alert as firing or resolved, or is in doubt because it may have missed a post.
@@ -90,6 +90,15 @@ pub struct PostGaps {
     /// How far this node's clock is ahead of a peer's, which would make alerts expire too early here. It is set only
     /// while it is unknown which clock is right, because no majority of nodes agrees with either.
     pub clock_lead: TimeDelta,
+}
+
+impl PostGaps {
+    /// Returns until when this node may lack firing alerts, because their senders have not posted them since its start.
+    /// Returns `None` if that time has passed at `now`.
+    #[must_use]
+    pub fn may_lack_alerts_until(&self, now: Time) -> Option<Time> {
+        self.started_at.map(|started_at| started_at + GRACE_MAX).filter(|until| now < *until)
+    }
 }
 
 impl Phase {

@@ -101,6 +101,11 @@ impl<'a> Context<'a> {
         self.snapshot.expired.values().map(Arc::as_ref).filter(is_held).collect()
     }
 
+    /// Returns until when this node may lack alerts after its start; `None` if that time has passed.
+    pub fn may_lack_alerts_until(&self) -> Option<Time> {
+        self.handles.alerts.post_gaps().may_lack_alerts_until(self.request.time.now)
+    }
+
     /// Returns all alerts in the store, including resolved ones that are not yet garbage-collected.
     pub fn stored_alerts(&self) -> Vec<Arc<Entry>> {
         self.handles.alerts.snapshot()

@@ -67,6 +67,11 @@ impl World {
         }
     }
 
+    /// Posts the end of an alert of [`World::repeat`] to all nodes.
+    fn end_old(&self, name: &str) {
+        self.post(&ALL, name, Time::from_timestamp(START - 600, 0).unwrap(), self.clock.now());
+    }
+
     /// Waits for one more message, and returns it with the seconds since `began`.
     async fn next_message(&self, began: f64) -> (String, f64) {
         let known = self.messages().len();
@@ -216,4 +221,61 @@ async fn an_empty_node_with_only_peer_addresses_does_not_wait_for_the_peer_searc
     world.repeat(&["missed"]);
     let (_, after) = world.next_message(began).await;
     assert!(secs(after) < ALERTMANAGER_SETTLES, "{after}");
+}
+
+/// Returns a cluster that has notified `a` and `b` in one group. Its first pod is new, and has a changed configuration,
+/// so it got neither alert from its peers. The end of `a` has just been posted to all nodes.
+async fn with_new_pod_that_lacks_an_alert() -> World {
+    const OLD: &str = "
+route: {receiver: team, group_wait: 10s, group_interval: 30s, repeat_interval: 4h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+    const NEW: &str = "
+route: {receiver: team, group_wait: 10s, group_interval: 30s, repeat_interval: 3h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+
+    let mut world = World::named(["n0", "n1", "n2"], OLD, [0; 3]).await;
+    world.repeat(&["a", "b"]);
+    world.pass(3.0).await;
+    world.renew_dns(&ALL);
+
+    world.config = NEW;
+    world.replace(&[0]).await;
+    world.end_old("a");
+    world.pass(8.0).await;
+    world
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_pod_does_not_close_the_incident_of_an_alert_that_it_lacks_and_says_so() {
+    let world = with_new_pod_that_lacks_an_alert().await;
+    let before = world.messages();
+    assert!(before.iter().all(|message| !message.starts_with('/')), "{before:?}");
+    assert_eq!(world.why_says(0, "a", "does not close the incident before").await.len(), 1);
+    assert_eq!(world.why_says(0, "a", "not recorded").await, [""; 0]);
+
+    world.repeat(&["b"]);
+    world.pass(150.0).await;
+    assert_eq!(world.messages()[before.len()..], ["b/a"]);
+    assert_eq!(world.why_says(0, "a", "does not close the incident").await, [""; 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_pod_closes_the_incident_once_it_has_the_other_end_or_after_two_minutes() {
+    for (has_other_end, waits, within) in [(true, 0.0, 35.0), (false, 100.0, 50.0)] {
+        let mut world = with_new_pod_that_lacks_an_alert().await;
+        world.kill(1).await;
+        world.kill(2).await;
+        let before = world.messages().len();
+        if has_other_end {
+            world.end_old("b");
+        }
+
+        world.pass(waits).await;
+        assert_eq!(world.messages().len(), before);
+        world.pass(within).await;
+        let closing = &world.messages()[before..];
+        assert!(matches!(closing, [message] if message.starts_with('/')), "{closing:?}");
+    }
 }

@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 
 use super::{decision_text, explanation::Explanation, incidents::UnsentEnd, story, verdict::Verdict};
 use crate::{
+    base::clock::Time,
     history::{
         decision_log::{Answered, Why},
         merged::{Gap, What},
     },
+    pipeline::{dispatch::GroupSnapshot, notify::dedup::has_firing_outside},
+    state::nflog::{AlertHash, LogEntry},
     web::ui::{
         html::{Html, Icon, Shown, html, listing, tag},
         node_names::node_name,
@@ -34,6 +37,19 @@ impl Explanation<'_> {
             return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
         }
 
+        if let Some(until) = self.waits_for_lacking_alert() {
+            texts.insert(
+                0,
+                html!(
+                    "This node has just started, and lacks another alert of the group that was notified as firing. So it \
+                     does not close the incident before {}, unless it gets that alert’s end.",
+                    self.request.time.clock(until)
+                ),
+            );
+            let title = html!("It has ended, and is not notified as resolved yet.");
+            return Verdict { class: " w", icon: Icon("wait", "warn"), title, texts };
+        }
+
         let Some(mut title) = self.resolved_since() else {
             let title = html!("This node does not have it, and no end is recorded.");
             return Verdict { class: " w", icon: Icon("warn", "f warn"), title, texts };
@@ -56,6 +72,25 @@ impl Explanation<'_> {
             (" q", Icon("none", "dim"))
         };
         Verdict { class, icon, title, texts }
+    }
+
+    /// Returns until when this node holds back the "resolved", because it lacks a firing alert of the same group.
+    fn waits_for_lacking_alert(&self) -> Option<Time> {
+        let now = self.request.time.now;
+        let until = self.cx.may_lack_alerts_until()?;
+        let own = AlertHash::of(self.labels);
+
+        let waits = |group: &GroupSnapshot| {
+            let members = || group.entries.iter().map(|entry| AlertHash::of(entry.labels()));
+            let lacks = |entry: &LogEntry| entry.has_as_firing(own) && has_firing_outside(entry, members());
+            let logs = self.dispatcher.log_entries(group);
+            logs.iter().any(|log| log.send_resolved && log.entry.as_deref().is_some_and(lacks))
+        };
+        let has_ended = |group: &&GroupSnapshot| {
+            group.entries.iter().any(|entry| entry.fingerprint() == self.fingerprint)
+                && group.entries.iter().all(|entry| entry.resolved_at(now))
+        };
+        self.dispatcher.group_snapshots(now).iter().filter(has_ended).any(waits).then_some(until)
     }
 
     fn resolved_since(&self) -> Option<Html> {
