@@ -38,7 +38,7 @@ use crate::{
     },
     state::{
         alert_store::Alerts,
-        replication::{ConfigHashes, DestinationHash},
+        replication::{ConfigHashes, DestinationHashes},
     },
     template::{TemplateError, Templates},
 };
@@ -374,17 +374,23 @@ impl Reloader {
 /// Sets the `hashes` by which peers tell whether they would notify the same people as this node.
 fn set_hashes(hashes: &ConfigHashes, loaded: &Loaded) {
     hashes.set(loaded.hash, loaded.content_hash);
-    hashes.set_destinations(destination_hash(loaded));
+    hashes.set_destinations(destination_hashes(loaded));
 }
 
-fn destination_hash(loaded: &Loaded) -> Option<DestinationHash> {
+fn destination_hashes(loaded: &Loaded) -> Option<DestinationHashes> {
     let files = Arc::clone(&loaded.secret_files);
     if !files.has_destinations() {
         return None;
     }
 
     let router = Router::new(&loaded.config.route);
-    Some(Box::new(move |labels| files.destination_hash(router.routes_of(labels).map(|route| &*route.receiver))))
+    let same_files = Arc::clone(&files);
+    Some(DestinationHashes {
+        of_alert: Box::new(move |labels| {
+            files.destination_hash(router.routes_of(labels).map(|route| &*route.receiver))
+        }),
+        of_receiver: Box::new(move |receiver| same_files.destination_hash([receiver].into_iter())),
+    })
 }
 
 #[cfg(test)]

@@ -136,6 +136,7 @@ fn error(reason: FailureReason, progress: Progress) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
+        is_key_refused: false,
     }
 }
 
