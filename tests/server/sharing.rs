@@ -123,3 +123,54 @@ receivers:
     write(1, "site", "a");
     wait_for("all are shared", LIMIT, || (alert_names(&second).len() == 3).then_some(()));
 }
+
+#[test]
+#[ignore = "long tier"]
+fn a_peer_takes_an_alert_only_if_the_refused_key_is_the_one_that_differs() {
+    let config = "
+route:
+  receiver: pager
+  group_by: [alertname]
+  group_wait: 1s
+  routes:
+  - {matchers: [alertname=WrongKey], receiver: pager}
+  - {matchers: [alertname=Broken], receiver: broken}
+  - {receiver: chat, continue: true}
+  - {receiver: site}
+receivers:
+- {name: pager, webhook_configs: [{url_file: '$(DIR)/pager'}]}
+- {name: broken, webhook_configs: [{url_file: '$(DIR)/broken'}]}
+- {name: chat, webhook_configs: [{url_file: '$(DIR)/chat'}]}
+- {name: site, webhook_configs: [{url_file: '$(DIR)/site'}]}";
+    let [first_site, second_site, revoked, broken] = [200, 200, 403, 400].map(|status| {
+        let hook = Hook::start();
+        hook.answer(status);
+        hook
+    });
+    let files = [
+        [("pager", &revoked), ("broken", &broken), ("chat", &revoked), ("site", &first_site)],
+        [("pager", &second_site), ("broken", &second_site), ("chat", &revoked), ("site", &second_site)],
+    ];
+
+    let dirs = [(); 2].map(|()| dir_with(config));
+    let ports = free_ports(2);
+    let [first, second] = [0, 1].map(|node| {
+        for (name, hook) in files[node] {
+            fs::write(dirs[node].path().join(name), hook.url()).unwrap();
+        }
+        let cluster = [listen_flag(ports[node]), peer_flag(ports[1 - node])];
+        let flags = [&*cluster[0], &*cluster[1], "--config.expand-env", "--cluster.peer-timeout=2s"];
+        Server::try_start_with_env(dirs[node].path(), &flags, &[("DIR", dirs[node].path().to_str().unwrap())]).unwrap()
+    });
+    wait_until_ready(&first);
+    wait_until_ready(&second);
+
+    first.post_alerts(&json!([{"labels": {"alertname": "SharedChat"}}, {"labels": {"alertname": "Broken"}}]));
+    let has_failed = || ["code 400", "code 403"].iter().all(|status| first.log().contains(status));
+    wait_for("both are refused", LIMIT, || has_failed().then_some(()));
+    first.post_alerts(&json!([{"labels": {"alertname": "WrongKey"}}]));
+
+    let delivered = second_site.wait("the peer delivers", |all| all.first().map(|one| one.alerts("alertname")));
+    assert_eq!(delivered, ["WrongKey"]);
+    assert_eq!(alert_names(&second), ["WrongKey"]);
+}
