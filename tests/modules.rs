@@ -53,7 +53,7 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     ("web/ui/shared/forecast", "flushes"),
     ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),
-    ("web/ui/changes", "heartbeats lines selection group_scopes done saving sight reschedule"),
+    ("web/ui/changes", "heartbeats lines selection group_scopes done saving successor twins sight reschedule"),
     ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
     ("web/ui/editor", "untouched duration repeat subject preview editor_form conflict mod undo"),

@@ -1,5 +1,6 @@
 //! Every form is sent twice, and is returned to with Back. The cases check the server, not the wording.
 
+use chrono::TimeDelta;
 use serde_json::{Value, json};
 
 use crate::{
@@ -23,6 +24,8 @@ fn forms_act_once_and_survive_back() {
         the_editor_keeps_added_lines_through_an_error_and_a_reload,
         back_to_an_editor_does_not_take_back_a_later_change,
         back_from_a_saved_edit_can_correct_it,
+        back_from_an_edit_of_the_matchers_can_correct_it,
+        back_and_save_neither_extend_again_nor_move_a_time,
         extend_end_and_undo_act_once,
         skip_acts_once,
         acknowledge_and_hand_back_act_once,
@@ -134,6 +137,48 @@ fn back_from_a_saved_edit_can_correct_it(night: &Night<'_>) {
         assert_eq!(only(night, "active")["comment"], comment);
         w.back();
     }
+}
+
+fn back_from_an_edit_of_the_matchers_can_correct_it(night: &Night<'_>) {
+    let w = night.window;
+    night.go(&format!("/silences/{}/edit", night.silence("db-2")));
+    for (shown, pod) in [("db-2", "db-33"), ("db-33", "db-3")] {
+        w.see_text("h1", "Edit silence");
+        w.see_text(".lb", shown);
+        w.click_on(".mrow summary");
+        w.clear("[name=v]");
+        w.type_into("[name=v]", pod);
+        w.click_on(SAVE);
+        w.see_text("#done", "Silence changed");
+        assert_eq!(only(night, "active")["matchers"][0]["value"], pod);
+        w.back();
+    }
+}
+
+fn back_and_save_neither_extend_again_nor_move_a_time(night: &Night<'_>) {
+    let w = night.window;
+    let id = night.silence("cart-1");
+    let planned = time(&only(night, "active")["endsAt"]);
+    night.go(&format!("/silences/{id}/edit?extend=2h"));
+    for _ in 0..2 {
+        w.click_on(SAVE);
+        w.see("#done");
+        assert_eq!((time(&only(night, "active")["endsAt"]) - planned + TimeDelta::minutes(1)).num_hours(), 2);
+        w.back();
+    }
+
+    night.go("/help?zone=Europe/Berlin");
+    night.go(&format!("{LEDGER_1}&comment=deploy"));
+    w.type_into("#au", "minh");
+    w.run("Object.assign(sa, {value: '2090-01-02T22:00'}).dispatchEvent(new Event('input', {bubbles: true}))", &[]);
+    w.click_on(SAVE);
+    w.see_text("#done", "Silence created");
+    w.run("document.cookie = 'carillon_zone=UTC; Path=/'", &[]);
+    w.back();
+    w.see_text("#long legend", "Europe/Berlin");
+    w.click_on(SAVE);
+    w.see_text("#done", "exists already");
+    assert_eq!(only(night, "pending")["startsAt"], "2090-01-02T21:00:00.000Z");
 }
 
 fn extend_end_and_undo_act_once(night: &Night<'_>) {

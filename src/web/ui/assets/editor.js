@@ -105,6 +105,8 @@ function keepDraft(form) {
   // Back requests the URL of a posted form with GET, which then has to name the selected alerts.
   function url() {
     const url = new URL(location.href);
+    // The draft has the extended end. After Back from saving it, the parameter would extend the silence once more.
+    url.searchParams.delete('extend');
     if (!$('#errors')) return url;
     url.searchParams.delete('each');
     for (const { value } of $$('[name=each]', form)) url.searchParams.append('each', value);
@@ -117,6 +119,10 @@ function keepDraft(form) {
     timer = setTimeout(save, 150);
   });
   for (const type of ['change', 'submit']) form.addEventListener(type, save);
+  // A page from the browser's cache would show a saved edit as not saved yet.
+  addEventListener('pageshow', ({ persisted }) => {
+    if (persisted && history.state?.isSent && form.elements.version.value) location.reload();
+  });
 }
 
 function restoreLines(form, draft) {
@@ -149,6 +155,26 @@ function restoreAnnotations(form, draft) {
     $('[name=av]', row).value = values[index] ?? '';
   });
   if (values.some(Boolean)) rows()[0].closest('details').open = true;
+}
+
+// Loads the editor anew if the page that Back has led to does not fit its draft. Returns whether it does so.
+function reopenForDraft(form) {
+  if (!history.state?.draft || $('#errors')) return false;
+  const draft = new URLSearchParams(history.state.draft), url = new URL(location.href), { tz, version } = form.elements;
+  const isReplaced = history.state.isSent && draft.get('version') && !version.value;
+  if (isReplaced && !url.searchParams.has('saved')) {
+    // The server leads on to the silence that the edit has made, if there is one.
+    url.searchParams.set('saved', '1');
+    url.searchParams.set('back', draft.get('back'));
+  } else if (draft.get('tz') !== tz.value && !url.searchParams.has('tz')) {
+    // The draft's times are in the zone in which they were typed.
+    url.searchParams.set('tz', draft.get('tz'));
+  } else {
+    return false;
+  }
+  history.replaceState(history.state, '', url);
+  location.reload();
+  return true;
 }
 
 // Puts back what `keepDraft` has kept, and returns whether there was anything. With the old `version`, the server notices
@@ -321,8 +347,10 @@ function addMatcherLine() {
 }
 
 function setUpEditor(form) {
+  if (reopenForDraft(form)) return;
   const isRestored = restoreDraft(form);
   if (!isRestored) reopenInOwnZone(form);
+  else if (!new URLSearchParams(location.search).has('ea')) dropFromAddress('tz');
   if ('new' in form.dataset) offerLastValues(form);
   form.addEventListener('input', selectEditedField);
   widenWithName(form);

@@ -35,10 +35,12 @@ pub enum Change {
     TakenOver,
     /// Nothing was created, because the alerts were acknowledged before.
     AlreadyAcknowledged,
+    /// Nothing was created, because an equal silence exists.
+    AlreadySilenced,
 }
 
 /// Each kind of change with its value of the parameter `done`.
-const CHANGES: [(Change, &str); 8] = [
+const CHANGES: [(Change, &str); 9] = [
     (Change::TakenOver, "taken"),
     (Change::Created, "created"),
     (Change::Edited, "changed"),
@@ -47,6 +49,7 @@ const CHANGES: [(Change, &str); 8] = [
     (Change::Expired, "expired"),
     (Change::Restored, "restored"),
     (Change::AlreadyAcknowledged, "already"),
+    (Change::AlreadySilenced, "exists"),
 ];
 
 /// Returns the URL of the page that confirms `change` of the silences `ids`. That is the page that the user came from,
@@ -173,6 +176,7 @@ fn counted(change: Change, n: usize) -> Html {
         Change::Restored if n == 0 => html!("<b>Nothing to undo:</b> the silence would have ended by now."),
         Change::Expired => html!("<b>{} ended.</b>", silences),
         Change::Restored => html!("<b>{} made again,</b> until the same time as before.", silences),
+        Change::AlreadySilenced => html!("<b>These {} exist already.</b> No further ones were made.", silences),
         _ => html!("<b>{} created,</b> one for each alert.", silences),
     }
 }
@@ -194,6 +198,13 @@ fn saved(cx: &Context<'_>, change: Change, first: &Silence, all: &[Arc<Silence>]
 
     let text = match change {
         Change::AlreadyAcknowledged => html!("<b>{} is already on it,</b> since {}.", author, from),
+        Change::AlreadySilenced => {
+            html!(
+                "<b><a href=\"{}\">This silence</a> exists already,</b> until {}. No second one was made.",
+                href,
+                until
+            )
+        }
         Change::Extended => html!("<b>{} extended</b> until {}.", silence, until),
         Change::Skipped => html!("<b>{} skipped once;</b> it next begins {}.", silence, from),
         _ if first.state(time.now) == State::Pending && all.len() == 1 => {

@@ -73,6 +73,11 @@ impl Line {
         self.limits_label_names() || (self.op == MatchOp::Equal && self.value.is_empty())
     }
 
+    /// Whether this is `alertname=""`, the line with which a blank form begins.
+    pub fn is_empty_name(&self) -> bool {
+        self.name == "alertname" && self.op == MatchOp::Equal && self.value.is_empty()
+    }
+
     pub fn op_text(&self) -> &'static str {
         self.op.as_str()
     }
@@ -121,7 +126,7 @@ impl Line {
 
 impl Lines {
     /// Parses the lines of a form. Each line has the fields `n` (name), `o` (operator) and `v` (value). `on` lists the
-    /// indices of the ticked lines, and `e` those of the escaped ones.
+    /// indices of the ticked lines, and `e` those of the escaped ones. `preset` says that the form began blank.
     pub fn read(pairs: &Pairs) -> Self {
         let on: Vec<&str> = pairs.all("on").collect();
         let escaped: Vec<&str> = pairs.all("e").collect();
@@ -140,7 +145,21 @@ impl Lines {
             };
             Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
         });
-        Lines(lines.collect()).widened()
+        let lines = Lines(lines.collect()).widened();
+        if pairs.has("preset") { lines.without_preset() } else { lines }
+    }
+
+    /// Unticks the first line of a blank form if it has stayed empty and others are ticked. With it, the silence would
+    /// match no alert that has a name.
+    fn without_preset(mut self) -> Self {
+        let has_others = self.0.iter().skip(1).any(|line| line.on);
+        if let Some(first) = self.0.first_mut()
+            && first.is_empty_name()
+            && has_others
+        {
+            first.on = false;
+        }
+        self
     }
 
     /// If the user has unticked the `alertname` matcher while "no further labels" is ticked, also unticks the matchers

@@ -11,3 +11,5 @@ pub(super) mod reschedule;
 pub(super) mod saving;
 pub(super) mod selection;
 pub(super) mod sight;
+pub(super) mod successor;
+pub(super) mod twins;

@@ -5,7 +5,7 @@ use http::StatusCode;
 
 use super::{
     done::{self, Change},
-    saving, sight,
+    saving, sight, successor,
 };
 use crate::{
     state::silence::{Draft, Silence, Silences, State, Window},
@@ -19,6 +19,9 @@ use crate::{
 const EXTENSION: TimeDelta = TimeDelta::hours(2);
 
 pub async fn extend(cx: &Context<'_>, silences: &Silences, id: &str) -> Answer {
+    if let Some(refusal) = successor::refusal(cx, silences, &[id]) {
+        return refusal;
+    }
     if sight::reaches_unseen(cx, &[id]) {
         let editor = cx.request.to(&format!("silences/{}/edit", escaped(id)));
         return see_other(&editor.with("extend", "2h").with("back", &cx.request.back_field()).build());
@@ -54,7 +57,9 @@ pub async fn set_times(
     times: impl Fn(&Silence, Window) -> Option<Window>,
 ) -> Answer {
     let request = cx.request;
-    let Some((old, State::Active | State::Pending)) = silences.get(id) else { return changed_meanwhile(cx) };
+    let Some((old, State::Active | State::Pending)) = silences.get(id) else {
+        return successor::refusal(cx, silences, &[id]).unwrap_or_else(|| changed_meanwhile(cx));
+    };
     let current = former::window(&old);
     let shown = former::shown(request, id).unwrap_or(current);
     let confirmation =

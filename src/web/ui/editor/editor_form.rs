@@ -344,10 +344,8 @@ impl Form {
             let text = format_prometheus_duration(std::time::Duration::from_secs(60 * minutes.unsigned_abs()));
             form.set_length(time, TimeDelta::minutes(minutes), &text);
         }
-        if request.user.name.is_none()
-            && let Some(author) = &request.author
-        {
-            form.author.clone_from(author);
+        if request.user.name.is_none() {
+            form.author = request.author.clone().unwrap_or_default();
         }
         form
     }

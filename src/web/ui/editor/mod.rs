@@ -24,10 +24,11 @@ use self::{
     subject::Subject,
 };
 use super::{
+    address::escaped,
     changes::{
         done::{self, Change},
         saving::{self, refusal, stale_form},
-        selection,
+        selection, twins,
     },
     context::Context,
     html::{self, Html, html, push_html},
@@ -77,12 +78,19 @@ struct PreviewFragment {
 /// Renders the editor for a new silence, or for the silence `id`.
 pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: Option<&str>) -> Answer {
     let request = cx.request;
-    let Some(subject) = Subject::find(silences, id) else {
+    let Some(subject) = Subject::find(silences, id, request.time.now) else {
         return cx.not_found("There is no silence of this id that can be edited.");
     };
     if !request.may_write() {
         let text = html!("You may read. To silence, sign in with a login that may.");
         return saving::refused(cx, (StatusCode::FORBIDDEN, text));
+    }
+
+    // The script asks for this after Back from a saved edit, which may have given the silence a new id.
+    if request.query.has("saved")
+        && let Some(replacement) = subject.replacement(cx, silences)
+    {
+        return see_other(&request.to(&replacement.path()).with("back", &request.back_field()).build());
     }
 
     // Without JavaScript, Preview requests this page again with the form's fields in the URL.
@@ -159,7 +167,7 @@ fn form_page(
 pub fn preview(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher) -> Answer {
     let request = cx.request;
     let mut form = Form::read(&request.query, request);
-    let subject = Subject::find(silences, request.query.text("own")).unwrap_or(Subject::New);
+    let subject = Subject::find(silences, request.query.text("own"), request.time.now).unwrap_or(Subject::New);
     let preview = form.preview(cx, dispatcher, &subject);
     render(StatusCode::OK, &PreviewFragment { preview })
 }
@@ -174,7 +182,7 @@ pub async fn save(
 ) -> Answer {
     let request = cx.request;
 
-    let Some(subject) = Subject::find(silences, id) else {
+    let Some(mut subject) = Subject::find(silences, id, request.time.now) else {
         return cx.not_found("There is no silence of this id that can be edited; it may have been removed meanwhile.");
     };
     let mut form = Form::read(&request.form, request);
@@ -189,6 +197,11 @@ pub async fn save(
     if let Some(id) = silences.created_for(&key) {
         let change = if form.version.is_empty() { Change::Created } else { Change::Edited };
         return confirmation(cx, &subject, &form, change, &saving::with_next(silences, id));
+    }
+
+    // An edit follows its silence to a new id. Otherwise saving again would leave both.
+    if !form.version.is_empty() {
+        subject = subject.replacement(cx, silences).unwrap_or(subject);
     }
 
     // Compare before catching up, which would replace a value that the user has set back to its former text.
@@ -212,17 +225,20 @@ pub async fn save(
     }
 
     let selected = form.each.len();
-    let saved = if form.each.is_empty() {
-        saving::set(silences, draft, &request.user, &key).await
-    } else {
+    let saved = if !form.each.is_empty() {
         save_each(cx, silences, &draft, &mut form.each, &key).await
+    } else if let Some(twin) = twins::find(silences, &draft, request.time.now) {
+        if subject.silence().is_some() {
+            return form_page(cx, dispatcher, &subject, form, vec![equals_another(cx, &twin)], StatusCode::CONFLICT);
+        }
+        Ok((Change::AlreadySilenced, vec![twin.id.clone()]))
+    } else {
+        let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
+        saving::set(silences, draft, &request.user, &key).await.map(|ids| (change, ids))
     };
 
     match saved {
-        Ok(ids) => {
-            let change = if subject.silence().is_some() { Change::Edited } else { Change::Created };
-            confirmation(cx, &subject, &form, change, &ids)
-        }
+        Ok((change, ids)) => confirmation(cx, &subject, &form, change, &ids),
         Err(error) => {
             let (status, mut words) = refusal(&error);
             if form.each.len() < selected {
@@ -233,12 +249,21 @@ pub async fn save(
     }
 }
 
+/// The message for an edit that would make its silence equal to `twin`.
+fn equals_another(cx: &Context<'_>, twin: &Silence) -> Html {
+    html!(
+        "<b>Not saved: <a href=\"{}\">an equal silence</a> exists already,</b> until {}. End this one instead.",
+        cx.request.to(&format!("silences/{}", escaped(twin.id.as_str()))).build(),
+        cx.request.time.short(twin.ends_at)
+    )
+}
+
 /// Redirects to the page that confirms `change`, and remembers the form's author.
 fn confirmation(cx: &Context<'_>, subject: &Subject, form: &Form, change: Change, ids: &[SilenceId]) -> Answer {
     let mut answer = see_other(&done::confirmation_url(cx.request, change, ids).build());
 
     // Editing a colleague's silence must not make that colleague the author of the next one.
-    let former = subject.source().map(|old| &*old.created_by);
+    let former = subject.silence().map(|old| &*old.created_by);
     let author = untouched::line(&form.author, former);
     if former != Some(&*author) {
         saving::remember_author(cx.request, &author, &mut answer);
@@ -265,25 +290,30 @@ fn unseen_effect(cx: &Context<'_>, dispatcher: &Dispatcher, subject: &Subject, f
 }
 
 /// Saves a separate silence for each of `alerts`. Each is a copy of `draft` that matches only its alert. After an
-/// error, `alerts` keeps only the alerts that got no silence.
+/// error, `alerts` keeps only the alerts that got no silence. Returns the new silences, or if all existed, those.
 async fn save_each(
     cx: &Context<'_>,
     silences: &Silences,
     draft: &Draft,
     alerts: &mut Vec<Fingerprint>,
     key: &str,
-) -> Result<Vec<SilenceId>, SetError> {
+) -> Result<(Change, Vec<SilenceId>), SetError> {
     let selected: Vec<&ShownAlert> = alerts.iter().filter_map(|id| cx.snapshot.find(*id)).collect();
     selection::check_rights(&cx.request.user, &selected)?;
 
     let mut created = Vec::new();
+    let mut existing = Vec::new();
     while let Some(id) = alerts.last() {
         let lines = cx.snapshot.find(*id).and_then(|alert| selection::allowed_exact_lines(cx, &[alert]));
         let draft = Draft { id: None, matchers: lines.unwrap_or_default().matchers(), ..draft.clone() };
-        created.extend(saving::set(silences, draft, &cx.request.user, &format!("{key} {id}")).await?);
+        let key = format!("{key} {id}");
+        match twins::find(silences, &draft, cx.request.time.now) {
+            Some(twin) if silences.created_for(&key).is_none() => existing.push(twin.id.clone()),
+            _ => created.extend(saving::set(silences, draft, &cx.request.user, &key).await?),
+        }
         alerts.pop();
     }
-    Ok(created)
+    Ok(if created.is_empty() { (Change::AlreadySilenced, existing) } else { (Change::Created, created) })
 }
 
 /// Renders the editor for the expired silence `old`, with the `error` that kept Undo from recreating it.

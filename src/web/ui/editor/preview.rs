@@ -319,6 +319,7 @@ impl<'s> Tally<'s> {
                 true if own == 0 && may_lose_a_line => "not needed now".to_owned(),
                 true if own == 0 => String::new(),
                 true => format!("would be {} without it", number(matching + own)),
+                false if line.is_empty_name() => "left out".to_owned(),
                 false if own == matching => "no difference".to_owned(),
                 false => format!("narrows to {}", number(own)),
             };

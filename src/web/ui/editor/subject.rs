@@ -3,8 +3,13 @@
 use std::sync::Arc;
 
 use crate::{
+    base::clock::Time,
     state::silence::{Schedule, Silence, SilenceId, Silences, State},
-    web::ui::{address::escaped, changes::saving},
+    web::ui::{
+        address::escaped,
+        changes::{saving, successor},
+        context::Context,
+    },
 };
 
 pub enum Subject {
@@ -19,19 +24,35 @@ pub enum Subject {
 
 impl Subject {
     /// Looks up the percent-encoded `id`. Returns `None` if there is no such silence, or the editor cannot show it.
-    pub fn find(silences: &Silences, id: Option<&str>) -> Option<Self> {
+    pub fn find(silences: &Silences, id: Option<&str>, now: Time) -> Option<Self> {
         let Some(id) = id else { return Some(Subject::New) };
         let id = percent_encoding::percent_decode_str(id).decode_utf8_lossy();
-        let (silence, state) = silences.get(&id)?;
+
+        // A window that has just begun is split from its series only by the next renewal. Edited before that, it would
+        // continue both with its old and with its new matchers.
+        if silences.get(&id).is_some_and(|(silence, state)| state == State::Active && silence.schedule().is_some()) {
+            silences.renew(now, Vec::new);
+        }
+        Self::of(silences, silences.get(&id)?.0, now)
+    }
+
+    /// Returns `None` if the editor cannot show `silence`.
+    pub fn of(silences: &Silences, silence: Arc<Silence>, now: Time) -> Option<Self> {
         silence.matchers()?;
 
-        if state == State::Expired {
+        if silence.state(now) == State::Expired {
             return Some(Subject::Again(silence));
         }
         Some(match saving::next_window(silences, &silence) {
             Some(next) => Subject::Running(silence, next),
             None => Subject::Edit(silence),
         })
+    }
+
+    /// For a silence that an edit has replaced, returns the one that has its place now.
+    pub fn replacement(&self, cx: &Context<'_>, silences: &Silences) -> Option<Self> {
+        let Subject::Again(old) = self else { return None };
+        Self::of(silences, successor::replacement(cx, silences, old)?, cx.request.time.now)
     }
 
     /// The silence that the form was filled in from.

@@ -5,13 +5,13 @@
 use super::not_restored;
 use crate::{
     pipeline::dispatch::Dispatcher,
-    state::silence::{Draft, Silences, User},
+    state::silence::{Draft, SilenceId, Silences, User},
     web::{
         api::Answer,
         ui::{
             changes::{
                 done::{self, Change},
-                reschedule, saving,
+                reschedule, saving, successor,
             },
             context::Context,
             response::see_other,
@@ -37,6 +37,13 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
         return saving::refused(cx, saving::refusal(&error.into()));
     }
 
+    // The key does not depend on the page, so Undo in a second tab makes no second copy either.
+    let key = |id: &SilenceId| format!("restored {id}");
+    let not_yet_restored = wanted.iter().map(|(old, _)| &old.id).filter(|id| silences.created_for(&key(id)).is_none());
+    if let Some(refusal) = successor::refusal(cx, silences, &Vec::from_iter(not_yet_restored.map(SilenceId::as_str))) {
+        return refusal;
+    }
+
     // A copy keeps its author, and names this user only as the one who changed it.
     let mut created = Vec::new();
     let user = User { is_author: false, ..request.user.clone() };
@@ -47,8 +54,7 @@ pub async fn restore(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatc
             ends_at: Some(times.ends_at),
             ..saving::draft_of(old)
         };
-        // The key does not depend on the page, so Undo in a second tab makes no second copy either.
-        match saving::set(silences, copy, &user, &format!("restored {}", old.id)).await {
+        match saving::set(silences, copy, &user, &key(&old.id)).await {
             Ok(ids) => created.extend(ids),
             Err(error) => return not_restored(cx, dispatcher, old, &error),
         }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use askama::Template;
+use chrono::TimeDelta;
 use http::StatusCode;
 
 use super::{
@@ -21,7 +22,7 @@ use crate::{
             address::escaped,
             changes::{
                 done::{self, Change},
-                saving, sight,
+                saving, sight, successor,
             },
             context::Context,
             html::{self, Html, Shown, bdi, count, html, listing, number},
@@ -36,6 +37,8 @@ use crate::{
 
 /// The maximum number of silences that one request expires.
 const AT_ONCE_MAX: usize = 500;
+/// The time within which a form may arrive a second time. A silence that ended earlier was ended by something else.
+const REPEATED_WITHIN: TimeDelta = TimeDelta::minutes(1);
 
 #[derive(Template)]
 #[template(path = "expire.html")]
@@ -64,6 +67,10 @@ fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
     found.filter(|(_, state)| *state != State::Expired).collect()
 }
 
+fn refuse_replaced(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<Answer> {
+    successor::refusal(cx, silences, ids.get(..AT_ONCE_MAX).unwrap_or(ids))
+}
+
 /// Renders the confirmation page for expiring `ids`. With `single`, cancelling leads to the silence instead of the
 /// list.
 pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, ids: &[&str], single: bool) -> Answer {
@@ -79,6 +86,9 @@ fn confirmation(
     error: Option<Html>,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
+    if let Some(refusal) = refuse_replaced(cx, silences, ids) {
+        return refusal;
+    }
     let chosen = to_expire(silences, ids);
     if chosen.is_empty() {
         return cx.not_found("There is nothing to end: no silence was chosen, or it is over already.");
@@ -147,6 +157,9 @@ pub async fn submit(
         return confirmation(cx, silences, dispatcher, ids, single, Some(saving::stale_form()));
     }
 
+    if let Some(refusal) = refuse_replaced(cx, silences, ids) {
+        return refusal;
+    }
     let chosen = to_expire(silences, ids);
     if let Err(error) = chosen.iter().try_for_each(|(silence, _)| request.user.may_change(silence)) {
         return saving::refused(cx, saving::refusal(&error.into()));
@@ -183,7 +196,9 @@ fn former_times(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Vec<(Sil
     let of = |id: &&str| {
         let (silence, state) = silences.get(id)?;
         let times = if state == State::Expired {
-            former::shown(cx.request, id).filter(|shown| shown.ends_at > cx.request.time.now)?
+            let now = cx.request.time.now;
+            former::shown(cx.request, id)
+                .filter(|shown| shown.ends_at > now && now - silence.ends_at < REPEATED_WITHIN)?
         } else {
             former::window(&silence)
         };

@@ -263,6 +263,182 @@ async fn an_open_editor_does_not_bring_back_a_silence_that_was_ended() {
 }
 
 #[tokio::test]
+async fn a_form_that_is_loaded_and_saved_again_makes_no_twin() {
+    let planned = field(evening(&Browser::new(), 2));
+    let begun = field(Browser::new().api.clock.now() - TimeDelta::minutes(30));
+    for changes in [
+        &[][..],
+        &[("sa", &*planned)],
+        &[("sa", &*planned), ("repeat", "weekly")],
+        &[("repeat", "daily")],
+        &[("sa", &*begun), ("repeat", "weekly")],
+    ] {
+        let browser = Browser::new();
+        create(&browser, changes).await;
+        let before = unexpired(&browser);
+
+        let page = editor(&browser, NEW).await.with(changes).send_twice(&browser).await;
+        assert!(page.contains("exists already,</b> until") && !page.contains(">Undo<"), "{changes:?}: {page}");
+        assert_eq!(unexpired(&browser), before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silence_that_differs_or_comes_later_is_no_twin() {
+    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
+    create(&browser, &[]).await;
+    let differences = [("author", "kofi"), ("comment", "other"), ("v", "B"), ("for", "125m"), ("repeat", "daily")];
+    for change in differences {
+        let before = unexpired(&browser).len();
+        create(&browser, &[change]).await;
+        assert!(unexpired(&browser).len() > before, "{change:?}");
+    }
+
+    let before = unexpired(&browser).len();
+    for (seconds, added) in [(290, 0), (20, 1)] {
+        tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
+        create(&browser, &[]).await;
+        assert_eq!(unexpired(&browser).len(), before + added);
+    }
+}
+
+#[tokio::test]
+async fn selected_alerts_and_edits_make_no_twins_either() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A"), ("x", "1")], &[("alertname", "B"), ("y", "2")]]).await;
+    let picks: Vec<_> = browser.api.alerts.snapshot().iter().map(|alert| alert.fingerprint().to_string()).collect();
+    let path = format!("/silences/new?comment=c&pick={}", picks.join("&pick="));
+    assert!(editor(&browser, &path).await.send_twice(&browser).await.contains("2 silences created"));
+    assert!(editor(&browser, &path).await.send_twice(&browser).await.contains("exists already"));
+    assert_eq!(unexpired(&browser).len(), 2);
+
+    let browser = Browser::new();
+    create(&browser, &[("v", "B")]).await;
+    let edit = editor_of(&browser, &only(&browser)).await.with(&[("v", "A")]);
+    create(&browser, &[]).await;
+    assert!(edit.send(&browser).await.text.contains("an equal silence</a> exists already"));
+}
+
+#[tokio::test]
+async fn only_the_preset_line_of_a_blank_form_is_dropped_if_it_stays_empty() {
+    for (path, expected) in [
+        ("/silences/new?comment=c", r#"instance="db-77",env="""#),
+        (
+            "/silences/new?comment=c&filter=alertname%3D%22%22&filter=a%3Db",
+            r#"alertname="",a="b",instance="db-77",env="""#,
+        ),
+    ] {
+        let browser = Browser::new();
+        let mut form = editor(&browser, path).await;
+        for (name, value) in [("instance", "db-77"), ("env", "")] {
+            let index = form.1.iter().filter(|(field, _)| field == "n").count().to_string();
+            let line = [("on", &*index), ("n", name), ("o", "="), ("v", value)];
+            form.1.extend(line.map(|(field, text)| (field.to_owned(), text.to_owned())));
+        }
+
+        form.send_twice(&browser).await;
+        assert_eq!(browser.silences(State::Active), [expected]);
+    }
+}
+
+#[track_caller]
+fn assert_refused_for(reply: &Reply, words: &str, successor: &Silence) {
+    let is_linked = reply.text.contains(&format!("silences/{}\"", successor.id));
+    assert!(reply.status == 409 && reply.text.contains(words) && is_linked, "{} {}", reply.status, reply.text);
+}
+
+#[tokio::test]
+async fn buttons_of_a_replaced_silence_change_nothing_and_link_to_its_successor() {
+    for (start, names) in [("", &["B", "C"][..]), ("2096-01-03T22:00", &["B"][..])] {
+        let browser = Browser::new();
+        let created = editor(&browser, NEW).await.with(&[("sa", start)]).send_twice(&browser).await;
+        let confirmation = format!("/silences/{}/expire", only(&browser).id);
+        let mut buttons = vec![undo(&created), form_of(&browser.page(&confirmation).await, "method=\"post\"")];
+        if start.is_empty() {
+            buttons.push(button(&browser, "/silences", "Extend 2 h").await);
+        }
+
+        for &name in names {
+            editor_of(&browser, &only(&browser)).await.with(&[("v", name)]).send_twice(&browser).await;
+            let successor = only(&browser);
+            assert_refused_for(&browser.get(&confirmation).await, "was replaced meanwhile", &successor);
+            for button in &buttons {
+                assert_refused_for(&button.send(&browser).await, "was replaced meanwhile", &successor);
+            }
+            assert_eq!(only(&browser), successor);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_button_does_not_claim_to_have_ended_what_a_colleague_has() {
+    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
+    let end = undo(&editor(&browser, NEW).await.send_twice(&browser).await);
+    browser.api.silences.expire(only(&browser).id.as_str(), &Default::default()).await.unwrap();
+
+    tokio::time::sleep(std::time::Duration::from_secs(90)).await;
+    assert!(end.send_twice(&browser).await.contains("had already ended"));
+}
+
+#[tokio::test]
+async fn hand_back_and_its_undo_change_nothing_after_a_colleague_has_taken_over() {
+    const PATH: &str = "/silences/acknowledge?filter=alertname%3DA";
+
+    for is_handed_back in [false, true] {
+        let browser = Browser::new();
+        browser.post_labels(&[&[("alertname", "A")]]).await;
+        press(&browser, PATH, &[("author", "mira")]).await;
+        let mut old = button(&browser, "/silences", "Hand back").await;
+        if is_handed_back {
+            old = undo(&old.send_twice(&browser).await);
+        }
+
+        press(&browser, PATH, &[("author", "kofi"), ("take", "1"), ("sure", "1")]).await;
+        let successor = only(&browser);
+        assert_refused_for(&old.send(&browser).await, "kofi</bdi> has taken over", &successor);
+        assert_eq!(only(&browser), successor);
+    }
+}
+
+#[tokio::test]
+async fn an_old_editor_follows_its_silence_to_a_new_id() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("v", "db-33")]);
+    open.send(&browser).await;
+
+    let refused = open.with(&[("v", "db-3")]).send(&browser).await;
+    assert_refused_for(&refused, "has changed meanwhile", &only(&browser));
+    form_of(&refused.text, "id=\"ed\"").send(&browser).await;
+    assert_eq!(browser.silences(State::Active), ["alertname=\"db-3\""]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_edit_just_after_a_window_has_begun_leaves_one_series() {
+    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
+    let now = || browser.api.clock.now();
+    create(&browser, &[("repeat", "daily"), ("sa", &field(now() + TimeDelta::minutes(5)))]).await;
+    let open = editor_of(&browser, &only(&browser)).await.with(&[("v", "B")]);
+
+    tokio::time::sleep((only(&browser).starts_at + TimeDelta::seconds(4) - now()).to_std().unwrap()).await;
+    assert_eq!(open.send(&browser).await.status, 409);
+    browser.api.silences.renew(now(), Vec::new);
+    assert_eq!(browser.silences(State::Pending), ["alertname=\"A\""]);
+}
+
+#[tokio::test]
+async fn a_copy_has_no_author_in_a_browser_that_remembers_none() {
+    let browser = Browser::new();
+    create(&browser, &[]).await;
+    let old = only(&browser);
+    browser.api.silences.expire(old.id.as_str(), &Default::default()).await.unwrap();
+    browser.cookies.borrow_mut().clear();
+
+    let form = form_of(&browser.page(&format!("/silences/{}/edit", old.id)).await, "id=\"ed\"");
+    assert!(form.1.contains(&("author".to_owned(), String::new())), "{:?}", form.1);
+}
+
+#[tokio::test]
 async fn a_series_keeps_the_typed_weekday_and_time() {
     for (repeat, typed, first) in [("weekly", -2, 5), ("weekly", 20, 20), ("daily", 3, 3)] {
         let browser = Browser::new();
