@@ -52,7 +52,7 @@ const ORDERS: &[(&str, &str)] = &[
          cause forecast former strip paging",
     ),
     ("web/ui/shared/forecast", "flushes"),
-    ("web/ui/list", "list_query grouping folding texts title writer actions deliveries rows"),
+    ("web/ui/list", "list_query grouping content folding texts title writer actions deliveries rows"),
     ("web/ui/changes", "heartbeats lines selection group_scopes done saving successor twins sight reschedule"),
     ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),

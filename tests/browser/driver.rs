@@ -80,12 +80,16 @@ pub struct Window<'d> {
 
 /// An element of the page.
 #[derive(Clone)]
-pub struct Element(String);
+pub struct Element {
+    id: String,
+    /// The selector and the text by which it was found, to find it again after a live update has replaced it.
+    found_by: Option<(String, String)>,
+}
 
 impl Element {
     /// For scripts.
     pub fn argument(&self) -> Value {
-        json!({ELEMENT: self.0})
+        json!({ELEMENT: self.id})
     }
 }
 
@@ -369,20 +373,24 @@ impl Window<'_> {
                 .find(el => isShown(el) && (!text || flat(el.innerText).includes(flat(text))))";
         // A navigation may interrupt the script.
         let found = self.try_call("POST", "/execute/sync", &json!({"script": script, "args": [css, text]})).ok()?;
-        Some(Element(found[ELEMENT].as_str()?.to_owned()))
+        Some(Element { id: found[ELEMENT].as_str()?.to_owned(), found_by: Some((css.to_owned(), text.to_owned())) })
     }
 
     pub fn is_shown(&self, element: &Element) -> bool {
-        self.try_call("GET", &format!("/element/{}/displayed", element.0), &Value::Null) == Ok(Value::Bool(true))
+        self.try_call("GET", &format!("/element/{}/displayed", element.id), &Value::Null) == Ok(Value::Bool(true))
     }
 
     pub fn text(&self, element: &Element) -> String {
-        let text = self.try_call("GET", &format!("/element/{}/text", element.0), &Value::Null);
-        text.ok().and_then(|text| text.as_str().map(str::to_owned)).unwrap_or_default()
+        let text = self.try_call("GET", &format!("/element/{}/text", element.id), &Value::Null);
+        match (text, &element.found_by) {
+            (Ok(Value::String(text)), _) => text,
+            (_, Some((css, text))) => self.find(css, text).map(|again| self.text(&again)).unwrap_or_default(),
+            _ => String::new(),
+        }
     }
 
     pub fn value(&self, element: &Element) -> String {
-        let value = self.call("GET", &format!("/element/{}/property/value", element.0), &Value::Null);
+        let value = self.call("GET", &format!("/element/{}/property/value", element.id), &Value::Null);
         value.as_str().unwrap_or_default().to_owned()
     }
 
@@ -390,12 +398,18 @@ impl Window<'_> {
     /// click (it waits for an answer that never comes), so there the keyboard does it.
     pub fn click(&self, element: &Element) {
         if !self.device.script {
-            let name = self.call("GET", &format!("/element/{}/name", element.0), &Value::Null);
+            let name = self.call("GET", &format!("/element/{}/name", element.id), &Value::Null);
             let key = if name == "input" { " " } else { "\u{e007}" };
-            self.call("POST", &format!("/element/{}/value", element.0), &json!({"text": key}));
+            self.call("POST", &format!("/element/{}/value", element.id), &json!({"text": key}));
             return;
         }
-        self.try_click(element).unwrap_or_else(|error| panic!("click: {}", error["message"]));
+        match (self.try_click(element), &element.found_by) {
+            (Ok(_), _) => {}
+            (Err(error), Some((css, text))) if error["error"] == "stale element reference" => {
+                self.click_found(css, || self.see_text(css, text));
+            }
+            (Err(error), _) => panic!("click: {}", error["message"]),
+        }
     }
 
     /// Moves the mouse onto an element. To reveal a button, point at something on its line: the click scrolls the button
@@ -404,7 +418,27 @@ impl Window<'_> {
         let script = "arguments[0].scrollIntoView({block: 'center'}); const {x, y} = arguments[0].getBoundingClientRect(); return [x, y]";
         let corner = self.run(script, &[self.see(css).argument()]);
         let [x, y] = [0, 1].map(|axis| corner[axis].as_f64().unwrap() + 5.0);
+        self.move_mouse([x, y]);
+    }
+
+    pub fn move_mouse(&self, [x, y]: [f64; 2]) {
+        self.wait_for_paint();
         self.devtools("Input.dispatchMouseEvent", &json!({"type": "mouseMoved", "x": x, "y": y}));
+    }
+
+    /// Clicks without moving the mouse. The click is dated `delay_ms` after the page has loaded, however busy the
+    /// machine is.
+    pub fn click_after_load(&self, [x, y]: [f64; 2], delay_ms: f64) {
+        let script = "const [{loadEventEnd}] = performance.getEntriesByType('navigation');
+            return loadEventEnd && performance.now() > loadEventEnd + arguments[0] ? performance.timeOrigin + loadEventEnd : null";
+        let loaded_ms = wait_for("the time of the click", LIMIT, || self.run(script, &[json!(delay_ms)]).as_f64());
+
+        for kind in ["mousePressed", "mouseReleased"] {
+            let timestamp = (loaded_ms + delay_ms) / 1000.0;
+            let event =
+                json!({"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1, "timestamp": timestamp});
+            self.devtools("Input.dispatchMouseEvent", &event);
+        }
     }
 
     /// Shows the views and the choice of a receiver, which a phone keeps behind a button.
@@ -415,9 +449,12 @@ impl Window<'_> {
     }
 
     fn try_click(&self, element: &Element) -> Result<Value, Value> {
-        let scroll = json!({"script": "arguments[0].scrollIntoView({block: 'center'})", "args": [element.argument()]});
+        // The driver's pointer jumps, and sooner than a person's. A page takes that for the rest of a double click.
+        let script = "arguments[0].scrollIntoView({block: 'center'});
+            for (const clientX of [0, 99]) document.dispatchEvent(new PointerEvent('pointermove', {pointerType: 'mouse', clientX}))";
+        let scroll = json!({"script": script, "args": [element.argument()]});
         self.try_call("POST", "/execute/sync", &scroll)?;
-        self.try_call("POST", &format!("/element/{}/click", element.0), &json!({}))
+        self.try_call("POST", &format!("/element/{}/click", element.id), &json!({}))
     }
 
     /// A live update may replace the element between finding and clicking it.
@@ -438,21 +475,26 @@ impl Window<'_> {
 
     pub fn type_into(&self, css: &str, text: &str) {
         let element = self.see(css);
-        self.call("POST", &format!("/element/{}/value", element.0), &json!({"text": text}));
+        self.call("POST", &format!("/element/{}/value", element.id), &json!({"text": text}));
     }
 
     pub fn clear(&self, css: &str) {
         let element = self.see(css);
-        self.call("POST", &format!("/element/{}/clear", element.0), &json!({}));
+        self.call("POST", &format!("/element/{}/clear", element.id), &json!({}));
     }
 
-    /// Sends keys to the focused element. Waits for the first paint, because Chromium drops earlier keys.
-    pub fn press(&self, keys: &str) {
+    /// Chromium drops input that comes before the first paint.
+    fn wait_for_paint(&self) {
         wait_for("the page is painted", LIMIT, || {
             self.run("return performance.getEntriesByType('paint').length > 0", &[])
                 .as_bool()
                 .filter(|painted| *painted)
         });
+    }
+
+    /// Sends keys to the focused element.
+    pub fn press(&self, keys: &str) {
+        self.wait_for_paint();
         let actions: Vec<Value> = keys
             .chars()
             .flat_map(|key| {
@@ -533,7 +575,8 @@ impl Window<'_> {
 }
 
 fn elements(found: &Value) -> Vec<Element> {
-    found.as_array().unwrap().iter().map(|element| Element(element[ELEMENT].as_str().unwrap().to_owned())).collect()
+    let element = |found: &Value| Element { id: found[ELEMENT].as_str().unwrap().to_owned(), found_by: None };
+    found.as_array().unwrap().iter().map(element).collect()
 }
 
 /// One request. The driver ignores `Connection: close`, so the response is read by its length.

@@ -7,7 +7,9 @@
 mod changing;
 mod clicks;
 mod cross_origin;
+mod double_clicks;
 mod driver;
+mod following;
 mod forms;
 mod history;
 mod layouts;

@@ -42,12 +42,19 @@ fn the_cluster_page_follows_the_nodes_and_says_when_its_own_is_gone() {
     window.go(&format!("http://{}/cluster", cluster.nodes[0].web));
     window.see_text("h1", "3 of 3 nodes are alive");
 
+    assert!(cluster.nodes[0].post_alerts(&json!([firing("A", "1", "warning", 30)])));
+    window.reload();
+    window.run("arguments[0].focus()", &[window.see("#gk").argument()]);
+    window.see_text("section:has(#gk)", "no integration");
+    window.run("document.querySelector('section:has(#gk) > :last-child').replaceChildren('outdated')", &[]);
+
     cluster.nodes[1].stop();
     cluster.nodes[2].stop();
     skip(&window, 8);
     wait_for("the new state", LIMIT, || window.find("h1", "n0 is alone"));
     window.see_text("#health", "1 of 3 nodes");
     window.see_text("#standing", "cut off");
+    window.see_text("section:has(#gk:focus)", "no integration");
     window.screenshot("cluster-alone");
 
     cluster.nodes[0].kill();

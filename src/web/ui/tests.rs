@@ -562,7 +562,7 @@ async fn an_update_is_empty_when_nothing_changed() {
 
     browser.post_labels(&[&[("alertname", "B")]]).await;
     let news = browser.get(&same).await;
-    assert_eq!((news.status, news.text.matches("<li data-g=").count()), (200, 2));
+    assert_eq!((news.status, news.text.matches("<data value=").count()), (200, 2));
 
     let group = page.split(" data-g=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
     assert!(browser.page(&format!("/ui/group?g={group}")).await.contains("data-a="));

@@ -1,10 +1,14 @@
-//! Updates for an open list of alerts: counts, the state of each group and alert on the page, and new ones.
+//! Updates for an open list of alerts: the counts around it, and its groups and rows as the page's templates render
+//! them now.
 //!
-//! The script requests them on an event from [`super::stream`], or else polls, and sends the ids that it shows. The
-//! response is empty if nothing has changed. New alerts get no row before the reader asks, so the head of a group with
-//! rows describes only those rows, and its buttons cover only them. The other pages request only the header.
+//! The script requests them on an event from [`super::stream`], or else polls. Each parameter `shown` names something
+//! that it shows: a row of the table by its id, or a group as `ID.CONTENT.ROW.ROW…` (see [`Content`]). What does not
+//! fit into one URL follows in further requests, with `rest`. The response is empty if nothing has changed.
+//!
+//! New alerts get no row before the reader asks, so the head of a group with rows describes those rows, and its
+//! one-click buttons cover only them. The other pages request only the header.
 
-use std::collections::HashSet;
+use std::sync::Arc;
 
 use askama::Template;
 use http::{Response, StatusCode};
@@ -12,7 +16,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::{heartbeats, overview::Overview};
 use crate::{
-    alert::Fingerprint,
+    alert::{Entry, Fingerprint, FingerprintMap},
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
     web::{
@@ -22,32 +26,28 @@ use crate::{
             html::{self, Html},
             layout::{Layout, Tab},
             list::{
-                actions,
-                grouping::{self, GroupPage, ListGroup, Member},
-                list_query::{ListQuery, SortKey, View},
-                rows::{self, Line, beyond_rows},
-                texts::RowText,
-                title::{self, LabelChooser},
+                content::{Content, Turnover},
+                grouping::{self, GroupPage, ListGroup, Member, ROWS_MAX},
+                list_query::{ListQuery, SortKey, View, parse_id},
+                rows::{GroupView, RowView},
+                title::LabelChooser,
                 writer::RowWriter,
             },
             request::PageRequest,
             response::{add_page_headers, html_answer, plain, render},
-            shared::annotation_text::annotations,
-            times::Moment,
         },
     },
 };
 
-/// The maximum number of alert or group ids that a browser can list in one query parameter when it asks for a live
-/// update. That is more than a page shows, and few enough for the URL limits of proxies.
-const NAMED_MAX: usize = 400;
+/// The maximum number of parameters `shown` that are read. That is more than a page has groups or rows.
+const SHOWN_MAX: usize = 100;
 /// The maximum number of alerts for which live updates refresh the counts per label value above the list. A longer list
 /// keeps the counts that it was loaded with, because recounting would double the cost of an update.
 const FACETS_ALERTS_MAX: usize = 2_000;
 
 #[derive(Template)]
 #[template(path = "live.html")]
-struct LiveFragment {
+struct Surroundings {
     overview: Overview,
     /// Whether this update omits the alert counts per label value, so that the browser keeps the counts that it shows.
     keeps_facets: bool,
@@ -55,7 +55,7 @@ struct LiveFragment {
     /// because striking them out would say that they have resolved.
     has_had_no_alert: bool,
     layout: Layout,
-    list: LiveList,
+    page: Page,
 }
 
 #[derive(Template)]
@@ -64,99 +64,22 @@ struct LiveHeader {
     layout: Layout,
 }
 
-#[derive(Default)]
-struct LiveList {
-    groups: Vec<LiveGroup>,
-    /// The rows of the table view. Empty in other views.
-    rows: Vec<LiveAlert>,
+/// What the browser shows, each with its parameter `shown`, and with `None` if it is gone.
+#[derive(Default, Template)]
+#[template(path = "live_rows.html")]
+struct Rows<'r> {
+    groups: Vec<(&'r str, Option<GroupView>, Turnover)>,
+    rows: Vec<(&'r str, Option<RowView>)>,
+}
+
+/// The page of the list that the browser would get by a reload.
+struct Page {
+    /// The id of each group or row, and of its first alert. Those that have only moved up from the next page are left
+    /// out, because they are not new.
+    listed: Vec<(Fingerprint, Fingerprint)>,
     /// The count below the list, such as `50 of 70 groups`.
     size: String,
     more_suppressed: String,
-}
-
-struct LiveGroup {
-    id: String,
-    /// Whether the group is on the requested page. False if it has moved to another page, or has only moved up from the
-    /// next one, and so is not new.
-    is_listed: bool,
-    /// The new content of the group's header line. `None` if the browser does not show the group, or shows none of the
-    /// alerts that the header would summarize.
-    head: Option<LiveHead>,
-    /// Whether the group's header line summarizes only the alerts that have a row in the browser, rather than all
-    /// alerts of the group.
-    is_of_rows: bool,
-    /// Updates for the group's alerts that the browser already shows. That includes alerts that it still shows under
-    /// another group.
-    alerts: Vec<LiveAlert>,
-    /// The number of all alerts in the group.
-    size: usize,
-}
-
-struct LiveHead {
-    line: Line,
-    is_firing: bool,
-    since: Moment,
-    /// The text of the link at the bottom of a group. It counts the group's alerts that have no row on the page.
-    beyond: String,
-    actions: Html,
-    why: String,
-}
-
-struct LiveAlert {
-    id: String,
-    is_listed: bool,
-    is_firing: bool,
-    is_urgent: bool,
-    since: Moment,
-    text: Html,
-    annotations: Vec<(Html, Html)>,
-    /// Text and URL of the runbook, the dashboard and the source.
-    links: Vec<(&'static str, String)>,
-    /// Why the alert is suppressed. In the table view, an active alert has its delivery state here.
-    by: Html,
-    actions: Html,
-}
-
-impl LiveAlert {
-    fn runbook(&self) -> Option<&str> {
-        rows::runbook(&self.links)
-    }
-}
-
-/// The groups and alerts that the browser shows.
-struct Shown {
-    groups: HashSet<Fingerprint>,
-    /// The ids of the groups whose rows the browser has listed completely in its request for a live update.
-    with_rows: HashSet<Fingerprint>,
-    alerts: HashSet<Fingerprint>,
-    /// The key of the last group or row when the page was loaded, if there was a next page.
-    until: Option<SortKey>,
-    /// The same as `until`, for the section of suppressed groups.
-    suppressed_until: Option<SortKey>,
-}
-
-impl Shown {
-    fn read(request: &PageRequest) -> Self {
-        let ids = |name: &str| {
-            let text = request.query.text(name).unwrap_or_default();
-            let ids = text.split('.').take(NAMED_MAX).filter_map(|id| u64::from_str_radix(id, 16).ok());
-            ids.map(Fingerprint).collect()
-        };
-        let key = |name: &str| request.query.text(name).and_then(SortKey::parse);
-
-        Shown {
-            groups: ids("groups"),
-            with_rows: ids("rows"),
-            alerts: ids("alerts"),
-            until: key("until"),
-            suppressed_until: key("suppressed_until"),
-        }
-    }
-}
-
-/// Whether `key` is in the part of the list that ends at `until`, or has no end.
-fn is_within(key: &SortKey, until: Option<&SortKey>) -> bool {
-    until.is_none_or(|until| key <= until)
 }
 
 pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<Time>) -> Answer {
@@ -165,26 +88,27 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Opt
         return render(StatusCode::OK, &LiveHeader { layout: cx.layout(Tab::None, "") });
     }
 
+    // A list that was opened before an upgrade names its rows otherwise, and would strike them all out.
+    if ["groups", "alerts"].into_iter().any(|name| request.query.text(name).is_some()) {
+        return plain(StatusCode::GONE, "Reload the page.");
+    }
+
     let query = ListQuery::read(request, cx.mode);
-    let writer = RowWriter::new(cx, dispatcher, &query);
-    let layout = cx.layout(Tab::Alerts, "");
+    let writer = RowWriter { shows_ages: false, ..RowWriter::new(cx, dispatcher, &query) };
     let mut matching = grouping::matching(&query.filter, snapshot);
     heartbeats::take(&query, &mut matching);
-    let shown = Shown::read(request);
 
-    let keeps_facets = matching.len() > FACETS_ALERTS_MAX;
-    let fragment = LiveFragment {
-        overview: Overview::of(cx, &layout, &query, &matching, !keeps_facets),
-        keeps_facets,
-        has_had_no_alert: last_received_at.is_none() && snapshot.alerts.is_empty(),
-        layout,
-        list: match query.view {
-            View::Flat => table(&writer, &shown, &matching),
-            _ => groups(&writer, &shown, &matching),
-        },
-    };
-    let Ok(text) = fragment.render() else { return plain(StatusCode::INTERNAL_SERVER_ERROR, "Not written.") };
+    let (rows, page) = if query.view == View::Flat { table(&writer, &matching) } else { groups(&writer, &matching) };
+    let mut update = Html::render(&rows);
+    if !request.query.has("rest") {
+        let layout = cx.layout(Tab::Alerts, "");
+        let keeps_facets = matching.len() > FACETS_ALERTS_MAX;
+        let overview = Overview::of(cx, &layout, &query, &matching, !keeps_facets);
+        let has_had_no_alert = last_received_at.is_none() && snapshot.alerts.is_empty();
+        update.push(Html::render(&Surroundings { overview, keeps_facets, has_had_no_alert, layout, page }));
+    }
 
+    let text = update.to_string();
     let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
     if request.query.text("have") == Some(&version) {
         let mut answer = Response::new(Body::empty());
@@ -196,100 +120,95 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Opt
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
 }
 
-/// Builds the live update of a grouped list. It covers the groups of the requested page, and groups that the browser
-/// still shows although they now belong on another page.
-fn groups<'s>(writer: &RowWriter<'s>, shown: &Shown, matching: &[Member<'s>]) -> LiveList {
-    let all = grouping::groups(writer.query, writer.snapshot, matching);
-    let mut off_page: Vec<_> = all.iter().filter(|group| shown.groups.contains(&group.id)).cloned().collect();
-    let page = GroupPage::of(writer.query, all);
-    off_page.retain(|group| page.iter().all(|listed| listed.id != group.id));
-    for moved in &mut off_page {
-        moved.sort();
-    }
-
-    let head_chooser = LabelChooser::among_groups(page.iter());
-    let sections = [(&page.main, &shown.until), (&page.suppressed, &shown.suppressed_until)];
-    let listed = sections.into_iter().flat_map(|(section, until)| section.items.iter().map(move |item| (item, until)));
-    let listed = listed.map(|(listed, until)| {
-        group(writer, shown, listed, &head_chooser, is_within(&listed.sort_key(writer.query.sort), until.as_ref()))
-    });
-    LiveList {
-        groups: listed.chain(off_page.iter().map(|moved| group(writer, shown, moved, &head_chooser, false))).collect(),
-        size: page.main.size("group", "groups"),
-        more_suppressed: page.more_suppressed(),
-        ..LiveList::default()
-    }
+/// Whether `key` was within the page when that was loaded. The parameter `until` has the key at which the page ended,
+/// if there was a next one.
+fn is_within(request: &PageRequest, until: &str, key: &SortKey) -> bool {
+    request.query.text(until).and_then(SortKey::parse).is_none_or(|until| *key <= until)
 }
 
-fn group(
+fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Page) {
+    let RowWriter { request, query, .. } = *writer;
+    let all = grouping::groups(query, writer.snapshot, matching);
+    let parameters = || request.query.all("shown").take(SHOWN_MAX);
+    let ids: Vec<_> = parameters().filter_map(|text| parse_id(text.split('.').next()?)).collect();
+    let shown: Vec<_> = all.iter().filter(|group| ids.contains(&group.id)).cloned().collect();
+
+    let page = GroupPage::of(query, all);
+    let head_chooser = LabelChooser::among_groups(page.iter().filter(|group| ids.contains(&group.id)));
+    let groups = parameters().filter_map(|text| group(writer, text, &shown, &head_chooser)).collect();
+
+    let mut listed = Vec::new();
+    for (section, until) in [(&page.main, "until"), (&page.suppressed, "suppressed_until")] {
+        let within = section.items.iter().filter(|group| is_within(request, until, &group.sort_key(query.sort)));
+        listed.extend(within.filter_map(|group| Some((group.id, group.members.first()?.id()))));
+    }
+
+    let page = Page { listed, size: page.main.size("group", "groups"), more_suppressed: page.more_suppressed() };
+    (Rows { groups, ..Rows::default() }, page)
+}
+
+/// Builds the group that `parameter` describes, from its present alerts in `groups`. `None` if that cannot be parsed.
+fn group<'r>(
     writer: &RowWriter<'_>,
-    shown: &Shown,
-    group: &ListGroup<'_>,
+    parameter: &'r str,
+    groups: &[ListGroup<'_>],
     head_chooser: &LabelChooser<'_>,
-    is_listed: bool,
-) -> LiveGroup {
-    let members = group.members.iter().copied().filter(|member| shown.alerts.contains(&member.id())).collect();
-    let mut rows = ListGroup { id: group.id, labels: group.labels.clone(), members };
-    rows.sort();
+) -> Option<(&'r str, Option<GroupView>, Turnover)> {
+    let mut parts = parameter.split('.');
+    let id = parse_id(parts.next()?)?;
+    let content = Content::parse(parts.next()?)?;
+    let ids: Vec<_> = parts.take(ROWS_MAX).filter_map(parse_id).collect();
+    let Some(mut group) = groups.iter().find(|group| group.id == id).cloned() else {
+        return Some((parameter, None, content.turnover(&[], &[], ids.len())));
+    };
 
-    let is_of_rows = shown.with_rows.contains(&group.id);
-    let described = if is_of_rows { &rows } else { group };
-    let first = if shown.groups.contains(&group.id) { described.members.first() } else { None };
-    let head = first.map(|first| LiveHead {
-        line: writer.head(described, *first, head_chooser),
-        is_firing: first.is_firing(),
-        since: writer.request.time.short(title::since(*first, &described.members)),
-        beyond: beyond_rows(group.members.len() - rows.members.len()),
-        actions: actions::of_group(writer, described, is_of_rows).unwrap_or_default(),
-        why: writer.why(first.alert),
-    });
+    group.sort();
+    let (rows, others): (Vec<Member<'_>>, Vec<_>) = group.members.iter().partition(|member| ids.contains(&member.id()));
+    let turnover = content.turnover(&group.members, &others, ids.len());
 
-    LiveGroup {
-        id: group.id.to_string(),
-        is_listed,
-        head,
-        is_of_rows,
-        alerts: rows.members.iter().map(|member| alert(writer, *member, true)).collect(),
-        size: group.members.len(),
+    // The head stands for alerts without a row only if it did so before, and even then a row leads it.
+    let beyond = if matches!(content, Content::Counted(_)) { others.as_slice() } else { &[] };
+    group.members.clone_from(&rows);
+    group.sort();
+    group.members.extend(beyond);
+    if group.members.is_empty() {
+        return Some((parameter, None, turnover));
     }
+
+    let mut view = writer.head(&group, content, head_chooser);
+    if content != Content::One && !ids.is_empty() {
+        view.is_open = true;
+        view.rows = writer.rows(&rows, &chooser(&stored(writer, &ids)).hiding(group.labels.names()));
+        view.more = (content != Content::Rows).then(|| writer.link_to_table(&group, beyond.len()));
+    }
+    Some((parameter, Some(view), turnover))
 }
 
-/// Builds the live update of the table view. It covers the alerts of the requested page, and alerts that the browser
-/// still shows although they now belong on another page.
-fn table(writer: &RowWriter<'_>, shown: &Shown, matching: &[Member<'_>]) -> LiveList {
-    let page = grouping::table(writer.query, matching);
-    let listed = &page.items;
-    let off_page = matching.iter().filter(|member| {
-        shown.alerts.contains(&member.id())
-            && member.is_wanted(&writer.query.filter)
-            && listed.iter().all(|other| other.id() != member.id())
-    });
+fn table<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Page) {
+    let RowWriter { request, query, .. } = *writer;
+    let parameters = request.query.all("shown").take(SHOWN_MAX);
+    let (parameters, ids): (Vec<_>, Vec<_>) = parameters.filter_map(|text| Some((text, parse_id(text)?))).unzip();
 
-    let is_listed = |member: &Member<'_>| is_within(&member.sort_key(writer.query), shown.until.as_ref());
-    let rows = listed.iter().map(|member| alert(writer, *member, is_listed(member)));
-    LiveList {
-        rows: rows.chain(off_page.map(|member| alert(writer, *member, false))).collect(),
-        size: page.size("alert", "alerts"),
-        ..LiveList::default()
-    }
+    let present = matching.iter().filter(|member| ids.contains(&member.id()) && member.is_wanted(&query.filter));
+    let present: FingerprintMap<_> = present.map(|member| (member.id(), *member)).collect();
+    let alerts = stored(writer, &ids);
+    let chooser = chooser(&alerts);
+    let rows = ids.iter().map(|id| present.get(id).map(|member| writer.table_row(*member, &chooser)));
+    let rows = parameters.into_iter().zip(rows).collect();
+
+    let page = grouping::table(query, matching);
+    let within = page.items.iter().filter(|member| is_within(request, "until", &member.sort_key(query)));
+    let listed = within.map(|member| (member.id(), member.id())).collect();
+    let page = Page { listed, size: page.size("alert", "alerts"), more_suppressed: String::new() };
+    (Rows { rows, ..Rows::default() }, page)
 }
 
-fn alert(writer: &RowWriter<'_>, member: Member<'_>, is_listed: bool) -> LiveAlert {
-    let content = member.alert.entry.alert();
-    let text = RowText::of(member.alert.labels(), &content.annotations);
-    let is_flat = writer.query.view == View::Flat;
-    let (links, others) = if is_flat { Default::default() } else { rows::body(&text, &content) };
+/// Returns the alerts of the rows `ids`, among which labels are chosen. Resolved ones count too, so that a row keeps
+/// its labels while its neighbours resolve.
+fn stored(writer: &RowWriter<'_>, ids: &[Fingerprint]) -> Vec<Arc<Entry>> {
+    ids.iter().filter_map(|id| writer.cx.stored_alert(*id)).collect()
+}
 
-    LiveAlert {
-        id: member.id().to_string(),
-        is_firing: member.is_firing(),
-        is_urgent: member.is_urgent(),
-        since: writer.request.time.short(member.alert.starts_at),
-        text: text.html(),
-        annotations: annotations(&others),
-        links,
-        is_listed,
-        by: if is_flat { writer.status_cell(member) } else { Html::of(writer.reason(member)) },
-        actions: actions::of_alert(writer, member).unwrap_or_default(),
-    }
+fn chooser(alerts: &[Arc<Entry>]) -> LabelChooser<'_> {
+    LabelChooser::of_labels(alerts.iter().map(|alert| alert.labels()).collect())
 }

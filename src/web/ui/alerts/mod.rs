@@ -20,14 +20,13 @@ use http::StatusCode;
 use self::overview::Overview;
 use super::{
     context::Context,
-    html::{self, Html, bdi, cut_link, listing},
+    html::{self, Html, bdi, listing},
     layout::{Layout, Tab},
     list::{
         folding,
         grouping::{self, GroupPage, Member},
-        list_query::{ListQuery, Sort, SortKey, View},
+        list_query::{ListQuery, Sort, SortKey, View, parse_id},
         rows::{GroupView, RowView},
-        texts::RowText,
         title::LabelChooser,
         writer::RowWriter,
     },
@@ -35,15 +34,13 @@ use super::{
     shared::{filter::Filter, filter_field::FilterField, held, receivers::Receivers},
     snapshot::AlertState,
 };
-use crate::{alert::Fingerprint, base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};
+use crate::{base::clock::Time, pipeline::dispatch::Dispatcher, web::api::Answer};
 
 /// The maximum number of alerts for which all groups start open.
 const SHORT_LIST_MAX: usize = 50;
 /// The maximum total number of rows in the groups that start expanded in a long list of alerts. Only groups of critical
 /// alerts do so. The limit leaves room for many groups on the first screen.
 const CRITICAL_ROWS_MAX: usize = 10;
-/// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
-const TABLE_LABELS_WIDTH: usize = 31;
 
 #[derive(Template)]
 #[template(path = "alerts.html")]
@@ -109,17 +106,15 @@ struct Suppressed {
 }
 
 struct Table {
-    /// The rows of the table view, each with its status cell. That cell shows the state of the alert's notifications,
-    /// or why the alert is suppressed.
-    rows: Vec<(RowView, Html)>,
+    rows: Vec<RowView>,
     sort: Sort,
     by_name: String,
     by_since: String,
 }
 
 #[derive(Template)]
-#[template(path = "group_rows.html")]
-struct RowsFragment {
+#[template(path = "group.html")]
+struct GroupFragment {
     group: GroupView,
 }
 
@@ -130,11 +125,12 @@ pub fn page(
     external_url: Option<&str>,
 ) -> Answer {
     let Context { request, snapshot, .. } = *cx;
-    let query = ListQuery::read(request, cx.mode);
-    let writer = RowWriter::new(cx, dispatcher, &query);
-    let layout = cx.layout(Tab::Alerts, "");
+    let mut query = ListQuery::read(request, cx.mode);
     let mut matching = grouping::matching(&query.filter, snapshot);
     let heartbeats = heartbeats::take(&query, &mut matching);
+    grouping::turn_to_shown(&mut query, snapshot, &matching);
+    let writer = RowWriter::new(cx, dispatcher, &query);
+    let layout = cx.layout(Tab::Alerts, "");
 
     let mut notes = empty_lists::mistakes(&query);
     notes.extend(empty_lists::catching_up(&cx.cluster(), &request.time, cx.started_at));
@@ -200,11 +196,11 @@ pub fn page(
     render(StatusCode::OK, &page)
 }
 
-/// Responds with the rows of one group, which the script fetches when the group is opened.
+/// Responds with one group and its rows, which the script fetches when the group is opened.
 pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     let query = ListQuery::read(request, cx.mode);
-    let id = request.query.text("g").and_then(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint);
+    let id = request.query.text("g").and_then(parse_id);
 
     let groups = grouping::groups(&query, snapshot, &grouping::matching(&query.filter, snapshot));
     let Some(mut group) = groups.into_iter().find(|group| Some(group.id) == id) else {
@@ -213,8 +209,8 @@ pub fn group_rows(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
 
     group.sort();
     let writer = RowWriter::new(cx, dispatcher, &query);
-    let group = writer.group(&group, true, folding::FEW, &LabelChooser::of(&group));
-    render(StatusCode::OK, &RowsFragment { group })
+    let group = writer.open_group(&group, folding::FEW, &LabelChooser::of(&group));
+    render(StatusCode::OK, &GroupFragment { group })
 }
 
 fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
@@ -330,18 +326,8 @@ fn table(writer: &RowWriter<'_>, matching: &[Member<'_>]) -> List {
     }
 
     let chooser = LabelChooser::among(&page.items);
-    let rows = page.items.iter().map(|member| {
-        let mut row = writer.row(member.alert, member.group, member.state(), &chooser);
-        // A label that the summary names is shown too, because here it is the only link that filters by it.
-        let (labels, more) = chooser.fitting(member.alert.labels(), &RowText::default(), TABLE_LABELS_WIDTH);
-        row.line.more_labels = more;
-        row.line.labels =
-            labels.iter().map(|(name, value)| cut_link(name, value, &query.with_label(request, name, value))).collect();
-        (row, writer.status_cell(*member))
-    });
-
     let table = Table {
-        rows: rows.collect(),
+        rows: page.items.iter().map(|member| writer.table_row(*member, &chooser)).collect(),
         sort: query.sort,
         by_name: query.sorted(request, Sort::Name),
         by_since: query.sorted(request, Sort::Since),

@@ -41,8 +41,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// alert triggers it ahead of the regular interval. The pause grows with the number of alerts, to bound CPU time.
 const EARLY_GAP_MIN: Duration = Duration::from_millis(500);
 const EARLY_GAP_PER_ALERT: Duration = Duration::from_micros(25);
-/// Up to this number of alerts, a changed annotation makes the server tell open pages to update. With more alerts some
-/// annotation changes all the time, so pages get new annotations only when they poll.
+/// Up to this number of alerts, a changed annotation or link makes open pages update. With more, some annotation
+/// changes all the time, so pages get new ones only when they poll.
 const TEXTS_WATCHED_MAX: usize = 2_000;
 /// The event streams get a keep-alive after this many consecutive checks have found no change. With many alerts, they
 /// get one after every such check.
@@ -204,8 +204,11 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
         (alert.entry.fingerprint().0, alert.starts_at, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
+        alert.inhibited_by.hash(&mut hasher);
         if snapshot.alerts.len() <= TEXTS_WATCHED_MAX {
-            alert.entry.lock().annotations.values_text().hash(&mut hasher);
+            let content = alert.entry.lock();
+            content.generator_url.hash(&mut hasher);
+            content.annotations.iter().for_each(|pair| pair.hash(&mut hasher));
         }
         hasher.finish()
     });

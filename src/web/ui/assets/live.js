@@ -1,5 +1,5 @@
 
-// ---- Live updates. Cells change in place and a button announces new alerts, so that the list does not move.
+// ---- Live updates. Rows change in place and a button announces new alerts, so that the list does not move.
 // On a wall screen the whole list is replaced instead. The other pages keep their header up to date, and either renew
 // their content or say how old it is. ----
 const alertList = $('#alert-list'), newsButton = $('[data-news]');
@@ -11,36 +11,42 @@ const WALL_NEWS_MS = 300000;
  * STALE_MS.
  */
 const QUIET_MS = 7000, STALE_MS = 10000;
-/** A button that has moved by more than MOVE_PX asks for confirmation, for REACTION_MS and until the pointer moves. */
-const MOVE_PX = 4, REACTION_MS = 2000;
+/** The length of the parameters in one request for an update. Proxies take URLs of about 8 kB. */
+const QUERY_MAX = 6000;
 /** A page that does not renew its content says how old it is after this time, or as soon as its header changes. */
 const OLD_MS = 60000;
 const HEADER_PARTS = ['#standing', '[data-firing]', '[data-silences]', '#health'];
 /** For each update whose new critical alerts a wall screen still names: the critical alerts before it, and until when. */
 let wallNews = [];
 
-/** Whether the user has opened (true) or closed (false) a <details>, by its id. */
-const toggledByUser = new Map();
+const ROW = 'li.a, .g, tr[data-a]';
+/** Returns the element that has the focus for a row or a group's head. */
+const lineOf = row => $('summary, .c-name a', row);
 const detailsId = details => details.id || details.parentElement.dataset.g || 'a' + details.parentElement.dataset.a;
 
-/** Returns a key that identifies a link or button across updates, which may change its text. */
+/** Returns a key that identifies a control across updates. In a row, a link keeps its text, and elsewhere its URL. */
 function controlId(el) {
-  const owner = el.closest('[data-a], [data-g]');
-  const target = el.getAttribute('href') ?? el.getAttribute('formaction');
-  return [owner?.dataset.a, owner?.dataset.g, !el.closest('.a-body'), el.tagName, target].join();
+  const name = !el.matches('a, button') ? el.id : el.closest(ROW) ? el.textContent : el.getAttribute('href');
+  const action = el.hasAttribute('formaction') && new URL(el.formAction);
+  return [placeOf(el), el.tagName, name, action && action.pathname + action.searchParams.getAll('id')].join();
 }
+
+/** Returns the markup in `el`, without ages, strips and tooltips, which change although the alert has not. */
+const markupOf = el => el.innerHTML.replace(/<\/time> <span>[^<]*|<path d="[^"]*"| title="[^"]*"(?=>)/g, '');
 
 /** Gives `old` the content of `next`. Keeps the focus, and what the user has opened. */
 function putContent(old, next) {
   if (!old || !next) return;
-  for (const details of $$('details', next)) details.open = toggledByUser.get(detailsId(details)) ?? details.open;
-  if (old.innerHTML === next.innerHTML) return;
+  const opened = $$('details[open]', old).map(detailsId);
+  for (const details of $$('details', next)) details.open ||= opened.includes(detailsId(details));
+  if (markupOf(old) === markupOf(next)) return;
   const focused = old.contains(document.activeElement) && controlId(document.activeElement);
   old.replaceChildren(...next.cloneNode(true).childNodes);
   if (!focused) return;
-  // If the control is gone, focus its container. If another button took the focus, the next Enter would trigger it.
-  const same = $$('a, button, summary, input', old).find(el => controlId(el) === focused);
-  (same ?? Object.assign(old, { tabIndex: -1 })).focus({ preventScroll: true });
+
+  // If the control is gone, focus its row. If another button took the focus, the next Enter would trigger it.
+  const same = $$('a, button, summary, input', old).find(el => controlId(el) === focused), row = old.closest(ROW);
+  (same ?? (row ? lineOf(row) : Object.assign(old, { tabIndex: -1 }))).focus({ preventScroll: true });
 }
 
 function ageText(since) {
@@ -50,73 +56,50 @@ function ageText(since) {
   return seconds < 172800 ? Math.round(seconds / 3600) + ' h' : Math.round(seconds / 86400) + ' d';
 }
 
+function showAges() {
+  for (const time of $$('.since time')) time.nextElementSibling.textContent = ageText(time.dateTime);
+}
+
 /**
  * Marks a row or group as gone, or unmarks it. A resolved alert stays in place, struck out, until the list is reloaded.
  */
-function markGone(el, isGone) {
-  if (isGone === el.hasAttribute('data-gone')) return;
-  el.toggleAttribute('data-gone', isGone);
+function markGone(row, isGone) {
+  if (isGone === row.hasAttribute('data-gone')) return;
+  if (isGone && document.activeElement.closest(ROW) === row) lineOf(row).focus({ preventScroll: true });
+  row.toggleAttribute('data-gone', isGone);
+
+  const box = $(':scope > :is(.pick, .c-pick) input', row);
+  if (isGone && box?.checked) box.click();
+  if (box) box.disabled = isGone;
 
   // The note overlays the line, so that the line's content does not move.
-  const line = $('summary, .c-act', el);
-  if (isGone) line?.append(make('b', { className: 'gone-word' }, 'not here any more'));
-  else if (line) $('.gone-word', line)?.remove();
+  const line = $('summary, .c-act', row);
+  if (isGone) line.append(make('b', { className: 'gone-word' }, 'not here any more'));
+  else $('.gone-word', line).remove();
 }
 
-/** Calls `update` for each shown element that still exists. Returns how many of `current` are new. */
-function reconcile(key, shown, current, update) {
-  const byId = new Map(current.map(el => [el.dataset[key], el]));
-  for (const el of shown) {
-    const now = byId.get(el.dataset[key]);
-    markGone(el, !now);
-    if (now) update(el, now);
-    byId.delete(el.dataset[key]);
-  }
-  return [...byId.values()].filter(el => !el.hasAttribute('data-off')).length;
+/** Gives a row or group the attributes of `next`, or marks it as gone if there is none. Returns `next`. */
+function putState(row, next) {
+  markGone(row, !next);
+  if (!next) return null;
+  for (const name of row.getAttributeNames()) if (!next.hasAttribute(name)) row.removeAttribute(name);
+  for (const { name, value } of next.attributes) if (row.getAttribute(name) !== value) row.setAttribute(name, value);
+  return next;
 }
 
-/**
- * Replaces a set of buttons. If they change, they ask for confirmation, because the user may be aiming at the old ones.
- */
-function putActions(old, next) {
-  if (old && next && old.textContent !== next.textContent) old.dataset.changed = '';
-  putContent(old, next);
+/** The start with which each row was first shown. A row with a later one is marked as firing again. */
+const firstStarts = new WeakMap(), startOf = row => $('.since time, .c-since time', row).dateTime;
+
+function putRow(row, next) {
+  if (!firstStarts.has(row)) firstStarts.set(row, startOf(row));
+  putContent(row, putState(row, next));
+  row.toggleAttribute('data-again', startOf(row) > firstStarts.get(row));
 }
 
-/** When an update last moved each set of buttons. `pointedAt` is when the user last moved the pointer. */
-const movedAt = new WeakMap();
-let pointedAt = 0;
-
-/** Runs `change`, and records which buttons it has moved. */
-function notingMoves(change) {
-  const top = el => el.getBoundingClientRect().top;
-  const before = $$('.actions').filter(el => el.checkVisibility?.() ?? true).map(el => [el, top(el)]);
-  const result = change();
-  for (const [el, was] of before) if (Math.abs(top(el) - was) > MOVE_PX) movedAt.set(el, performance.now());
-  return result;
-}
-
-/**
- * Whether the user may have aimed at what was in the button's place before. That is never so for a key press, because
- * the focus moves with the button.
- */
-function hasJustMoved(button, click) {
-  const at = movedAt.get(button.closest('.actions'));
-  if (at === undefined || !click.detail) return false;
-  return performance.now() - at < REACTION_MS || (click.pointerType !== 'touch' && pointedAt < at);
-}
-
-/** Whether the row is on the screen: not closed, folded, scrolled away or covered. */
-function isInSight(row) {
-  const box = row && $('.mark', row)?.getBoundingClientRect();
-  return !!box && row.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
-}
-
-/** Decides whether the click needs a confirmation page, and then names the button `ask` (see changes/sight.rs). */
-function decideQuestion(button, click) {
-  const rows = button.dataset.rows?.split('.').map(id => $(`[data-a="${id}"]`, button.closest('.g'))) ?? [];
-  const isPlain = rows.every(isInSight) && !button.closest('[data-changed]') && !hasJustMoved(button, click);
-  button.name = isPlain ? '' : 'ask';
+/** Replaces the head of a group and each of its rows. The rows keep their order and their folds. */
+function putGroup(group, next) {
+  for (const row of $$('.a', group)) putRow(row, next && $(`[data-a="${row.dataset.a}"]`, next));
+  if (putState(group, next)) for (const part of ['summary', '.g-acts', '.more']) putContent($(part, group), $(part, next));
 }
 
 /**
@@ -152,94 +135,46 @@ function countFolded(fold) {
   $('summary > span', fold).textContent = names.join(', ');
 }
 
-function copyState(el, now) {
-  for (const name of ['data-crit', 'data-fires']) el.toggleAttribute(name, now.hasAttribute(name));
-}
+/** The groups of the list, or the rows of the table. */
+const listItems = () => $$('.g, tr[data-a]');
+const idOf = item => item.dataset.g ?? item.dataset.a;
+/** Describes an item of the list to the server (see alerts/live.rs). */
+const shownAs = item => [idOf(item), ...$$('[data-content], .a', item).map(el => el.dataset.content ?? el.dataset.a)].join('.');
+/** For each item, how many alerts were `added` and have `left`, and the `newest` of the added ones. */
+const turnovers = new WeakMap();
 
-const startOf = row => $('.since time, .c-since time', row.closest('.one') ?? row);
-
-/** Shows the start of the alert. If that is later than the start shown, the row is marked as firing again. */
-function updateStart(row, now) {
-  const shown = startOf(row), next = $('.since time', now);
-  row.dataset.since ??= shown.dateTime;
-  row.toggleAttribute('data-again', next.dateTime > row.dataset.since);
-  if (shown.dateTime === next.dateTime) return;
-  shown.nextElementSibling?.replaceChildren(ageText(next.dateTime));
-  shown.replaceWith(next.cloneNode(true));
-}
-
-/** Updates the links to the runbook, the dashboard and the source. The table view has none. */
-function updateLinks(row, now) {
-  const body = $('.a-body .acts', row), line = $('.g-acts, .a-acts', row.closest('.one') ?? row);
-  if (!body) return;
-  const old = [...$$('.book', line), ...$$('[rel]', body)], markup = links => links.map(link => link.outerHTML).join();
-  if (markup(old) === markup($$('.links a', now))) return;
-  for (const link of old) link.remove();
-  line.prepend(...$$('.links .book', now));
-  body.append(...$$('.links .btn', now));
-}
-
-function updateRow(row, now) {
-  updateStart(row, now);
-  updateLinks(row, now);
-  putContent($('.gx', row), $('.gx', now));
-  putContent($('.kv', row), $('.kv', now));
-  if (!row.closest('.one')) copyState(row, now);
-  for (const actions of $$('.actions', row)) putActions(actions, $('.actions', now));
-  const reason = $('.by', now);
-  putContent($('.reason, .c-by', row), reason);
-  for (const link of $$('a', reason)) link.replaceWith(...link.childNodes);
-  putContent($('summary > .meta', row), reason);
-}
-
-/** Returns the rows to request updates for: as many as fit into a URL, and only whole groups. */
-function trackedRows() {
-  const groups = $$('.g').map(group => $$('.a', group));
-  return groups.reduce((all, rows) => all.length + rows.length > 200 ? all : [...all, ...rows], $$('tr[data-a]'));
-}
-
-/** Whether `rows` includes the rows of `group`, and the group had a row for each of its alerts. */
-const hasAllRows = (group, rows) => rows.includes($('.a', group)) && !$('.more', group);
-
-/**
- * Updates a group's head. Its icon, text and buttons change together, and in a group with rows they never represent an
- * alert that has no row.
- */
-function updateHead(group, now) {
-  const head = $('.head', now), line = $('summary', group), ids = $$('.a', group).map(row => row.dataset.a);
-  markGone(group, !head);
-  if (!head) return;
-  for (const part of ['.meta', '.size']) putContent($(part, line), $(part, head));
-  if (!group.matches('.one')) putContent($('.t', line), $('.t', head));
-  copyState(group, head);
-  const isOfRows = now.hasAttribute('data-of-rows') && $$('[data-a]', now).every(row => ids.includes(row.dataset.a));
-  if (ids.length && !isOfRows) return;
-  $('.since span', head).textContent = ageText($('.since time', head).dateTime);
-  for (const part of ['.mark', '.since']) putContent($(part, line), $(part, head));
-  const source = group.matches('.one') ? $('[data-a]', now) : head;
-  putContent($('.gx', line), $('.gx', source));
-  putActions($('.g-acts .actions', group), $('.actions', source));
-  $('.g-acts > .btn', group).setAttribute('href', head.dataset.why);
-}
-
-/** Applies `update` to the shown groups and rows, and returns a summary of what is new and what is gone. */
-function updateInPlace(update, rows) {
-  let alerts = reconcile('a', $$('tr[data-a]'), $$('#changes > [data-a]', update), updateRow);
-  const groups = reconcile('g', $$('.g'), $$('#changes > [data-g]', update), (group, now) => {
-    const shown = rows.filter(row => group.contains(row));
-    // The head of a group of one is its row's line, so note the start before the head changes.
-    for (const row of shown) row.dataset.since ??= startOf(row).dateTime;
-    updateHead(group, now);
-    reconcile('a', shown, $$('[data-a]', now), updateRow);
-    if (shown.length) putContent($('.more a', group), $('.beyond', now));
-    // New alerts can be counted only in a group that shows all its rows.
-    if (hasAllRows(group, rows)) alerts += now.dataset.size - shown.filter(row => !row.hasAttribute('data-gone')).length;
-  });
-  const gone = $$('[data-gone]:not(.one[data-gone] *)').length, added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`;
-  const back = showUnsuppressed(), again = $$('[data-again]:not([data-gone])').length;
+function putItems(update) {
+  // A group whose rows were loaded since the request is not found, and waits for the next update.
+  const items = new Map(listItems().map(item => [shownAs(item), item]));
+  for (const answer of $$('[data-shown]', update)) {
+    const item = items.get(answer.dataset.shown);
+    if (!item) continue;
+    (item.matches('.g:not(.one)') ? putGroup : putRow)(item, answer.firstElementChild);
+    turnovers.set(item, { ...answer.dataset });
+  }
   $$('.rest').forEach(countFolded);
-  const changes = [again && `${again} fired again`, back && `${back} no longer suppressed`, gone && `${gone} gone`];
-  return [added(groups, 'group'), added(alerts, 'alert'), ...changes].filter(Boolean).join(', ');
+  showAges();
+  restore();
+}
+
+/** Announces what is new and what is gone. `update` is the last one that had the list's surroundings. */
+function announce(update) {
+  const items = listItems(), ids = items.map(idOf), changes = items.map(item => turnovers.get(item) ?? {});
+  const unseen = $$('#listed data', update).filter(item => !ids.includes(item.value));
+  const sum = name => changes.reduce((total, change) => total + Number(change[name] ?? 0), 0);
+  const added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`, counted = (n, words) => n && `${n} ${words}`;
+  const texts = [
+    added(unseen.length, $('.flat') ? 'alert' : 'group'),
+    added(sum('added'), 'alert'),
+    counted($$('[data-again]:not([data-gone])').length, 'fired again'),
+    counted(notingChanges(showUnsuppressed), 'no longer suppressed'),
+    counted(sum('left'), 'gone'),
+  ];
+
+  const before = $('#critical'), now = $('#critical', update);
+  const [critical] = [...now.children].flatMap((level, index) => addedAlerts(before.children[index], level));
+  newsButton.value = critical?.value ?? unseen[0]?.textContent ?? changes.find(change => change.newest)?.newest ?? '';
+  showNews(newCriticalText(before, now), texts.filter(Boolean).join(', '));
 }
 
 /** Throws unless `page` has an element that matches `selector`. A sign-on proxy may answer with its login form. */
@@ -256,7 +191,7 @@ function putResults(part, page) {
   $$('[data-copy][hidden]').forEach(setUpCopy);
 }
 
-const hasRows = page => !!$('.g, tr[data-a]', page);
+const hasRows = page => !!$(ROW, page);
 /** Whether the page says that nothing fires. */
 const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]', page);
 
@@ -267,7 +202,7 @@ const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]
 async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
-  notingMoves(() => putResults(staysSuppressed ? '#notes' : '#results', page));
+  notingChanges(() => putResults(staysSuppressed ? '#notes' : '#results', page));
   $('#notes').toggleAttribute('data-calm', !!$('#notes[data-calm]', page));
   if (staysSuppressed) return false;
 
@@ -331,35 +266,49 @@ function showWallNews(update) {
   showNews(wallNews.length ? newCriticalText(wallNews[0].before, now) : '');
 }
 
-async function applyUpdate(update, rows) {
+/** Updates all that surrounds the rows. Returns whether that has replaced the rows too. */
+async function putSurroundings(update) {
   const parts = [...HEADER_PARTS, '#failing', '#sum', '#facets', '#size', '#more-suppressed'];
-  notingMoves(() => parts.forEach(part => putContent($(part), $(part, update))));
+  notingChanges(() => parts.forEach(part => putContent($(part), $(part, update))));
   document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
-  if (isWall) {
-    showWallNews(update);
-    putContent($('#results'), $('#results', await currentPage()));
-    return fitTiles();
-  }
+  if (!isWall) return (isCalm(document) || !!$('[data-had-no-alert]', update)) && renewCalmList();
 
-  const mayRenew = isCalm(document) || $('[data-had-no-alert]', update);
-  if (mayRenew && await renewCalmList()) return;
-  showNews(newCriticalText($('#critical'), $('#critical', update)), notingMoves(() => updateInPlace(update, rows)));
+  showWallNews(update);
+  putContent($('#results'), $('#results', await currentPage()));
+  fitTiles();
+  return true;
 }
 
-/** The version of the last update of the list. The server sends no update if that is still current. */
-let listVersion = '';
+/** Returns the URLs that together ask for all items of the list. One is enough for about 300 rows. */
+function updateUrls() {
+  const newUrl = () => new URL(alertList.dataset.live, location.href), urls = [newUrl()];
+  for (const shown of listItems().map(shownAs)) {
+    if (urls.at(-1).search.length + shown.length > QUERY_MAX) urls.push(newUrl());
+    urls.at(-1).searchParams.append('shown', shown);
+  }
+  for (const url of urls.slice(1)) url.searchParams.set('rest', '1');
+  return urls;
+}
+
+/** The version of the last answer to each of those URLs. The server sends no update if that is still current. */
+let versions = [], surroundings;
 
 async function updateList() {
-  const url = new URL(alertList.dataset.live, location.href), rows = isWall ? [] : trackedRows();
-  url.searchParams.set('have', listVersion);
-  url.searchParams.set('groups', $$('.g').map(group => group.dataset.g).join('.'));
-  url.searchParams.set('rows', $$('.g').filter(group => hasAllRows(group, rows)).map(group => group.dataset.g).join('.'));
-  url.searchParams.set('alerts', rows.map(row => row.dataset.a).join('.'));
-  const update = await fragment(url);
-  if (!update) return;
-  await applyUpdate(expectPart(update, '[data-version]'), rows);
-  // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
-  listVersion = isWall || isCalm(document) ? '' : $('[data-version]', update).dataset.version;
+  for (const [index, url] of updateUrls().entries()) {
+    // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
+    if (versions[index] && !isWall && !isCalm(document)) url.searchParams.set('have', versions[index]);
+    const update = await fragment(url);
+    if (!update) continue;
+    expectPart(update, '[data-version] > table');
+    if (!index && await putSurroundings(surroundings = update)) {
+      versions = [];
+      return;
+    }
+
+    notingChanges(() => putItems(update));
+    versions[index] = $('[data-version]', update).dataset.version;
+    announce(surroundings);
+  }
 }
 
 /** Gives the header the content that it has in `page`. Returns whether that has changed its text. */
@@ -409,7 +358,7 @@ function followServer(requestUpdate) {
   function showFresh() {
     freshAt = Date.now();
     failure = null;
-    if (!lost.hidden) notingMoves(() => { lost.hidden = true; });
+    if (!lost.hidden) notingChanges(() => { lost.hidden = true; });
     $('[data-live-at]')?.replaceChildren('live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' }));
   }
 
@@ -418,7 +367,7 @@ function followServer(requestUpdate) {
     const isStuck = failure || (isRunning && Date.now() - askedAt > 3000);
     if (!failure?.isSignedOut && !(isStuck && Date.now() - freshAt > STALE_MS)) return;
     if (lost.hidden && isWall) soundAlarm('The wall screen is out of date');
-    if (lost.hidden) notingMoves(() => { lost.hidden = false; });
+    if (lost.hidden) notingChanges(() => { lost.hidden = false; });
     $('[data-age]', lost).textContent = ageText(freshAt);
     $('[data-signed-out]', lost).hidden = !failure?.isSignedOut;
     $('[data-no-answer]', lost).hidden = !!failure?.isSignedOut;
@@ -459,9 +408,7 @@ function followServer(requestUpdate) {
     if (!isRunning && Date.now() - askedAt > (isQuiet ? 3000 : 30000)) refresh();
     showIfStale();
   }, 1000);
-  setInterval(() => {
-    for (const time of $$('.since time')) time.nextElementSibling.textContent = ageText(time.dateTime);
-  }, 5000);
+  setInterval(showAges, 5000);
   addEventListener('rowsloaded', refresh);
   addEventListener('visibilitychange', listen);
   addEventListener('pagehide', () => { stream?.close(); stream = null; });
@@ -469,23 +416,31 @@ function followServer(requestUpdate) {
   listen();
 }
 
-if (alertList) {
-  document.addEventListener('click', event => {
-    const details = event.target.closest('summary')?.parentElement;
-    if (details) toggledByUser.set(detailsId(details), !details.open);
-
-    const button = event.target.closest('.actions button');
-    if (button) decideQuestion(button, event);
-  });
-  document.addEventListener('pointermove', event => {
-    if (event.movementX || event.movementY) pointedAt = performance.now();
-  });
-  newsButton.addEventListener('click', () => {
-    // Critical alerts are at the top of the first page.
-    if (newsButton.matches('.critical')) location.href = tools.dataset.view;
-    else location.reload();
-  });
+/** Loads the list again, at the page that has the new alert. Without one, the keyboard returns to its row. */
+function loadNews(click) {
+  if (isWall) return location.assign(tools.dataset.view);
+  if (!newsButton.value && click.detail) return location.reload();
+  const url = new URL(location.href), row = document.activeElement.closest(ROW);
+  url.searchParams.set('show', newsButton.value || (row && ($('.a', row) ?? row).dataset.a) || '');
+  url.hash = '';
+  location.replace(url);
 }
 
+/** Brings the row of the alert `id` on the screen and focuses it, or else the first row. */
+function showRow(id) {
+  const row = $(`[data-a="${CSS.escape(id)}"]`)?.closest(ROW) ?? $(ROW);
+  for (const fold of $$('details')) if (fold.contains(row)) fold.open = true;
+  row?.scrollIntoView({ block: 'center' });
+  if (row) lineOf(row).focus({ preventScroll: true });
+
+  // The address names the page that the server has chosen, so that a reload stays on it.
+  const url = new URL(tools.dataset.view, location.href), after = new URL(alertList.dataset.live, url).searchParams.get('after');
+  if (after) url.searchParams.set('after', after);
+  history.replaceState(history.state, '', url);
+}
+
+const shownAlert = new URLSearchParams(location.search).get('show');
+if (alertList && shownAlert !== null) showRow(shownAlert);
+newsButton?.addEventListener('click', loadNews);
 if (alertList) followServer(updateList);
 else followServer($('[data-renewed]') ? renewPage : ageingPage());

@@ -154,7 +154,9 @@ async function loadRows(group) {
   if (!group.open || !group.dataset.fragment || !group.isConnected) return;
   const placeholder = $('.more', group), slow = setTimeout(() => placeholder.append(' loading'), 400);
   try {
-    placeholder.replaceWith(...(await fragment(group.dataset.fragment)).childNodes);
+    const loaded = $('details', await fragment(group.dataset.fragment));
+    placeholder.replaceWith(...$$(':scope > :not(summary)', loaded));
+    group.dataset.content = loaded.dataset.content;
     delete group.dataset.fragment;
     applyFold(group);
     dispatchEvent(new Event('rowsloaded'));

@@ -16,7 +16,6 @@ function setUpFolding() {
       // Pressing it again, with nothing left to do, returns to the default.
       const isDone = $$('.g > details, .rest').every(group => group.open === (fold === 'open'));
       store.set('carillonFold', store.get('carillonFold') === fold && isDone ? '' : fold);
-      toggledByUser.clear();
       applyFold(document);
     });
   }

@@ -24,7 +24,7 @@ pub struct Folding<'s> {
 
 impl<'s> Folding<'s> {
     pub fn of(query: &ListQuery, group: &ListGroup<'s>, few: usize) -> Self {
-        let is_pinned = |member: &Member<'_>| member.is_just_acknowledged(query);
+        let is_pinned = |member: &Member<'_>| member.is_just_acknowledged(query) || query.show == Some(member.id());
         let all = || group.members.iter().copied();
         let rows = all().filter(is_pinned).chain(all().filter(|member| !is_pinned(member))).take(ROWS_MAX);
 

@@ -130,6 +130,11 @@ impl<'s> ListGroup<'s> {
         }
     }
 
+    /// Whether the group belongs to [`GroupPage::main`].
+    fn is_main(&self, query: &ListQuery) -> bool {
+        !query.filter.states.is_empty() || self.members.iter().any(Member::is_firing)
+    }
+
     pub fn sort_key(&self, sort: Sort) -> SortKey {
         let (state, rank, Reverse(newest)) =
             self.members.iter().map(Member::order).min().unwrap_or((AlertState::Active, 0, Reverse(0)));
@@ -217,8 +222,7 @@ pub struct GroupPage<'s> {
 impl<'s> GroupPage<'s> {
     pub fn of(query: &ListQuery, groups: Vec<ListGroup<'s>>) -> Self {
         let keyed = groups.into_iter().map(|group| (group.sort_key(query.sort), group));
-        let (main, suppressed) = keyed
-            .partition(|(_, group)| !query.filter.states.is_empty() || group.members.iter().any(Member::is_firing));
+        let (main, suppressed) = keyed.partition(|(_, group)| group.is_main(query));
 
         let folded = if query.after.is_some() { 0 } else { FOLDED_MAX };
         let mut page = GroupPage {
@@ -246,6 +250,38 @@ impl<'s> GroupPage<'s> {
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
     let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));
     Section::of(wanted.map(|member| (member.sort_key(query), *member)).collect(), query.after.as_ref(), PAGE)
+}
+
+/// Turns `query` to the page that has the alert [`ListQuery::show`], and opens its group. Does nothing if the list has
+/// no such alert.
+pub fn turn_to_shown<'s>(query: &mut ListQuery, snapshot: &'s Snapshot, matching: &[Member<'s>]) {
+    let Some(id) = query.show else { return };
+
+    if query.view == View::Flat {
+        let wanted = || matching.iter().filter(|member| member.is_wanted(&query.filter));
+        let Some(shown) = wanted().find(|member| member.id() == id) else { return };
+        query.after = page_cursor(wanted().map(|member| member.sort_key(query)), &shown.sort_key(query));
+        return;
+    }
+
+    let groups = groups(query, snapshot, matching);
+    let with_alert = groups.iter().filter(|group| group.members.iter().any(|member| member.id() == id));
+    let Some(shown) = with_alert.min_by_key(|group| (!group.is_main(query), group.sort_key(query.sort))) else {
+        return;
+    };
+
+    let keys = groups.iter().filter(|group| group.is_main(query)).map(|group| group.sort_key(query.sort));
+    query.after = if shown.is_main(query) { page_cursor(keys, &shown.sort_key(query.sort)) } else { None };
+    if shown.members.len() > 1 {
+        query.open.push(shown.id);
+    }
+}
+
+/// Returns the cursor of the page that has `key`, one of `keys`. `None` for the first page.
+fn page_cursor(keys: impl Iterator<Item = SortKey>, key: &SortKey) -> Option<SortKey> {
+    let mut earlier: Vec<_> = keys.filter(|other| other < key).collect();
+    let last = (earlier.len() / PAGE * PAGE).checked_sub(1)?;
+    Some(earlier.select_nth_unstable(last).1.clone())
 }
 
 /// Counts the active alerts by severity, and the suppressed ones by state.

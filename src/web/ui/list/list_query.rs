@@ -43,6 +43,8 @@ pub struct ListQuery {
     /// The ids of the groups that the URL asks to expand.
     pub open: Vec<Fingerprint>,
     pub after: Option<SortKey>,
+    /// The alert that has to be on the page, because the user has asked to see it.
+    pub show: Option<Fingerprint>,
     /// Whether the list is shown as a wall screen, which replaces itself on every change.
     pub is_wall: bool,
     /// The id of the silence that the user has just created, if the page shows the confirmation of that. Requests for
@@ -126,6 +128,11 @@ pub fn page_of<T>(items: &mut Vec<(SortKey, T)>, after: Option<&SortKey>, count:
     more
 }
 
+/// Parses the id of an alert or a group.
+pub fn parse_id(text: &str) -> Option<Fingerprint> {
+    u64::from_str_radix(text, 16).ok().map(Fingerprint)
+}
+
 impl ListQuery {
     pub fn read(request: &PageRequest, mode: ParseMode) -> Self {
         let parameters = &request.query;
@@ -153,7 +160,8 @@ impl ListQuery {
             view,
             sort,
             group_by: names.filter(|name| !name.is_empty()).map(str::to_owned).collect(),
-            open: parameters.all("open").filter_map(|id| u64::from_str_radix(id, 16).ok()).map(Fingerprint).collect(),
+            open: parameters.all("open").filter_map(parse_id).collect(),
+            show: parameters.text("show").and_then(parse_id),
             after: parameters.text("after").and_then(SortKey::parse),
             is_wall: parameters.text("wall") == Some("1"),
             created: confirmed.or(parameters.text("created")).map(str::to_owned),

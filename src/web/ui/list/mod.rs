@@ -2,6 +2,7 @@
 //! show one, and the editor finds a group in it.
 
 pub(super) mod actions;
+pub(super) mod content;
 mod deliveries;
 pub(super) mod folding;
 pub(super) mod grouping;

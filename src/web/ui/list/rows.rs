@@ -1,5 +1,5 @@
 //! Builds what the list of alerts shows for each group and each alert: name, labels, age, status and buttons. The
-//! templates `group.html` and `row.html` render it.
+//! templates `group.html`, `row.html` and `table_row.html` render it, for the page and for its live updates.
 
 use std::{
     cmp::Reverse,
@@ -9,7 +9,9 @@ use std::{
 use askama::Template;
 
 use super::{
-    actions, deliveries,
+    actions,
+    content::{Census, Content},
+    deliveries,
     folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
     texts::RowText,
@@ -17,10 +19,10 @@ use super::{
     writer::RowWriter,
 };
 use crate::{
-    alert::{Alert, Labels, matcher::MatchOp},
+    alert::matcher::MatchOp,
     web::ui::{
         html::{
-            Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, html, is_web_url, join, label, listing,
+            Breakable, Html, Icon, LabelLink, Prose, bdi, count, cut, cut_link, html, is_web_url, join, label, listing,
             matcher_text, number, push_html, shown_text,
         },
         shared::{
@@ -38,12 +40,16 @@ use crate::{
 const LABELS_WIDTH: usize = 50;
 /// The width available in a group's head for the labels that its alerts share, in characters.
 const SHARED_LABELS_WIDTH: usize = 80;
+/// The width of the table's column for labels, in characters. The first label is shown even if it is wider.
+const TABLE_LABELS_WIDTH: usize = 31;
 
 /// The columns that a group's head and an alert's row have in common, for `line.html`.
 #[derive(Default)]
 pub struct Line {
     /// Whether the alert is critical, and neither acknowledged nor suppressed.
     pub is_critical: bool,
+    /// Whether the alert is active or acknowledged.
+    pub is_firing: bool,
     pub mark: Html,
     /// The name of the severity. Empty if the severity's icon says enough.
     pub severity: Html,
@@ -65,6 +71,7 @@ impl Line {
     fn of(member: Member<'_>) -> Self {
         Line {
             is_critical: member.is_urgent(),
+            is_firing: member.is_firing(),
             mark: member.alert.severity.mark(),
             severity: member.alert.severity.tag(),
             ..Line::default()
@@ -75,6 +82,7 @@ impl Line {
 /// One group of the list, for `group.html`.
 pub struct GroupView {
     pub id: String,
+    pub content: Content,
     pub is_open: bool,
     pub line: Line,
     /// The group's name as plain text.
@@ -144,7 +152,7 @@ pub struct RowView {
 
 impl RowView {
     pub fn runbook(&self) -> Option<&str> {
-        runbook(&self.links)
+        self.links.iter().find(|(text, _)| matches!(*text, "Runbook" | "Playbook")).map(|(_, url)| url.as_str())
     }
 }
 
@@ -157,66 +165,91 @@ impl RowWriter<'_> {
     /// Critical rows are visible, and `few` is the number of other visible rows. `head_chooser` picks the header's
     /// labels.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
-        let id = group.id.to_string();
-        let first = group.members.first();
-        let total = group.members.len();
+        match group.members.len() {
+            1 => GroupView { is_open: open, ..self.head(group, Content::One, head_chooser) },
+            _ if open => self.open_group(group, few, head_chooser),
+            _ => self.head(group, Content::Counted(Census::of(&group.members)), head_chooser),
+        }
+    }
 
-        let only = match *group.members {
-            [only] => Some(self.row(only.alert, only.group, only.state(), head_chooser)),
-            _ => None,
-        };
-        let actions = only.as_ref().map_or_else(|| actions::of_group(self, group, open), |row| row.actions.clone());
-
-        let has_rows = open && only.is_none();
-        let folding = if has_rows { Folding::of(self.query, group, few) } else { Folding::default() };
-        let chooser = if has_rows { LabelChooser::of(group) } else { LabelChooser::default() };
-        let more = (open && total > ROWS_MAX).then(|| (self.link_to_table(group), beyond_rows(total - ROWS_MAX)));
-
-        let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
-        let line = first.map(|first| self.first_line(group, *first, head_chooser)).unwrap_or_default();
+    /// Builds a group with a head and rows, even if it has only one alert.
+    pub fn open_group(&self, group: &ListGroup<'_>, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
+        let beyond = group.members.len().saturating_sub(ROWS_MAX);
+        let content = if beyond == 0 { Content::Rows } else { Content::Counted(Census::of(&group.members)) };
+        let folding = Folding::of(self.query, group, few);
+        let chooser = LabelChooser::of(group);
 
         GroupView {
-            is_open: open,
-            plain_name: line.name.as_ref().map(|name| name.text().trim().to_owned()).unwrap_or_default(),
-            line,
-            only,
+            is_open: true,
             rows: self.rows(&folding.shown, &chooser),
             rest: self.rows(&folding.rest, &chooser),
             rest_names: counted_names(&folding.rest),
             folded: self.rows(&folding.suppressed, &chooser),
-            more,
+            more: (beyond > 0).then(|| self.link_to_table(group, beyond)),
+            ..self.head(group, content, head_chooser)
+        }
+    }
+
+    /// Builds a closed group, whose head and buttons stand for the members of `group`. The first of them leads.
+    pub fn head(&self, group: &ListGroup<'_>, content: Content, head_chooser: &LabelChooser<'_>) -> GroupView {
+        let id = group.id.to_string();
+        let first = group.members.first();
+
+        let (line, only) = match first {
+            Some(only) if content == Content::One => {
+                let row = self.row(only.alert, only.group, only.state(), head_chooser);
+                (self.line_of_one(group, *only, head_chooser), Some(row))
+            }
+            Some(first) => (self.head_line(group, *first, head_chooser), None),
+            None => (Line::default(), None),
+        };
+        let actions = match &only {
+            Some(row) => row.actions.clone(),
+            None => actions::of_group(self, group, content == Content::Rows),
+        };
+
+        let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
+        GroupView {
+            content,
+            is_open: false,
+            plain_name: line.name.as_ref().map(|name| name.text().trim().to_owned()).unwrap_or_default(),
+            line,
+            only,
+            rows: Vec::new(),
+            rest: Vec::new(),
+            rest_names: Html::default(),
+            folded: Vec::new(),
+            more: None,
             closed: (
                 format!("{}#g-{id}", here.with("open", &id).build()),
-                format!("Show {}", count(total, "alert", "alerts")),
+                format!("Show {}", count(group.members.len(), "alert", "alerts")),
             ),
             actions,
             why: first.map(|first| self.why(first.alert)),
-            suppressed: if open { None } else { self.shared_reason(&group.members).map(Html::of) },
+            suppressed: self.shared_reason(&group.members).map(Html::of),
             fragment: self.query.fragment(self.request, "ui/group").with("g", &id).build(),
             id,
         }
     }
 
-    fn rows(&self, members: &[Member<'_>], chooser: &LabelChooser<'_>) -> Vec<RowView> {
+    pub fn rows(&self, members: &[Member<'_>], chooser: &LabelChooser<'_>) -> Vec<RowView> {
         members.iter().map(|member| self.row(member.alert, member.group, member.state(), chooser)).collect()
     }
 
-    /// Returns the URL of the table view filtered to `group`. A group with more than [`ROWS_MAX`] members links to it.
-    fn link_to_table(&self, group: &ListGroup<'_>) -> String {
+    /// Returns the URL and text of the link to the table view of `group`, of which `beyond` alerts have no row.
+    pub fn link_to_table(&self, group: &ListGroup<'_>, beyond: usize) -> (String, String) {
         let mut url = self.query.here(self.request).with("view", "flat");
         for (name, value) in group.labels.iter() {
             url = url.with("filter", &matcher_text(MatchOp::Equal, name, value));
         }
-        url.build()
+
+        let text =
+            if beyond == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(beyond)) };
+        (url.build(), text)
     }
 
-    /// The first line of a group: its head, or the row of its only alert.
-    fn first_line(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
-        let time = self.time_column(first, &group.members);
-        if group.members.len() > 1 {
-            return Line { name: Some(group_name(group, head_chooser)), time, ..self.head(group, first, head_chooser) };
-        }
-
+    /// Builds the line of a group that is the row of its only alert, `first`.
+    fn line_of_one(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
         let text = RowText::of(first.alert.labels(), &first.alert.entry.lock().annotations);
         let (pairs, more_labels) = head_chooser.of_head(group, &text, LABELS_WIDTH);
         Line {
@@ -224,14 +257,14 @@ impl RowWriter<'_> {
             text: text.html(),
             more_labels: if pairs.is_empty() { 0 } else { more_labels },
             labels: pairs.into_iter().map(tinted_label).collect(),
-            time,
+            time: self.time_column(first, &[first]),
             status: self.meta(group),
             ..Line::of(first)
         }
     }
 
-    /// Builds the parts of a group's head that change with its members. `first` is the most urgent member.
-    pub fn head(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
+    /// Builds the line of a group's head. `first` is the most urgent member.
+    fn head_line(&self, group: &ListGroup<'_>, first: Member<'_>, head_chooser: &LabelChooser<'_>) -> Line {
         let text = if group.labels.get("alertname").is_some() {
             Html::of(Prose(&cut(&summary(&first.alert.entry.lock().annotations), SUMMARY_MAX)))
         } else {
@@ -240,9 +273,11 @@ impl RowWriter<'_> {
 
         Line {
             severity: Html::default(),
+            name: Some(group_name(group, head_chooser)),
             size: size(&group.members),
             text,
             labels: head_chooser.shared_by(group, SHARED_LABELS_WIDTH).into_iter().map(tinted_label).collect(),
+            time: self.time_column(first, &group.members),
             status: self.meta(group),
             ..Line::of(first)
         }
@@ -260,11 +295,12 @@ impl RowWriter<'_> {
 
         let since = title::since(first, members);
         let mut column = strip::of_row(time.now, firings);
-        push_html!(column, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), time.ago(since));
+        let age = self.shows_ages.then(|| time.ago(since));
+        push_html!(column, "<span class=\"since\">{} <span>{}</span></span>", time.short(since), age);
         column
     }
 
-    pub fn why(&self, alert: &ShownAlert) -> String {
+    fn why(&self, alert: &ShownAlert) -> String {
         self.request.to(&format!("why/{}", alert.entry.fingerprint())).build()
     }
 
@@ -299,7 +335,7 @@ impl RowWriter<'_> {
     }
 
     /// Returns the state of a suppressed alert with its cause, or `None` if the alert is active.
-    pub fn reason(&self, member: Member<'_>) -> Option<Cause> {
+    fn reason(&self, member: Member<'_>) -> Option<Cause> {
         let state = member.state();
         if state == AlertState::Active {
             return None;
@@ -312,13 +348,21 @@ impl RowWriter<'_> {
         Some(cause.led_by(Icon(state.id(), "suppressed")))
     }
 
-    /// Renders the status cell of the table view: why the alert is suppressed, or else the delivery state of each
+    /// Builds a row of the table view. Its status is why the alert is suppressed, or else the delivery state of each
     /// receiver.
-    pub fn status_cell(&self, member: Member<'_>) -> Html {
-        match self.reason(member) {
+    pub fn table_row(&self, member: Member<'_>, chooser: &LabelChooser<'_>) -> RowView {
+        let mut row = self.row(member.alert, member.group, member.state(), chooser);
+        row.line.status = match &row.by_linked {
             Some(reason) => html!("<span class=\"suppressed\">{}</span>", reason),
             None => deliveries::of(self, &[member]),
-        }
+        };
+
+        // A label that the summary names is shown too, because here it is the only link that filters by it.
+        let (labels, more) = chooser.fitting(member.alert.labels(), &RowText::default(), TABLE_LABELS_WIDTH);
+        let link = |(name, value)| cut_link(name, value, &self.query.with_label(self.request, name, value));
+        row.line.labels = labels.into_iter().map(link).collect();
+        row.line.more_labels = more;
+        row
     }
 
     pub fn row(&self, alert: &ShownAlert, group: &Group, state: AlertState, chooser: &LabelChooser<'_>) -> RowView {
@@ -333,7 +377,10 @@ impl RowWriter<'_> {
         let plain_title = values.fold(alert.name().to_owned(), |title, value| format!("{title} {value}"));
         let reason = if state == AlertState::Active { None } else { self.reason(member) };
 
-        let (links, others) = body(&text, &content);
+        let (mut links, others) = text.body(&content.annotations);
+        if is_web_url(&content.generator_url) {
+            links.push(("Source", content.generator_url.to_string()));
+        }
 
         RowView {
             id: member.id().to_string(),
@@ -363,25 +410,6 @@ impl RowWriter<'_> {
             links,
         }
     }
-}
-
-/// Returns the links and the other annotations that the opened row of `alert` shows below its `text`.
-pub fn body(text: &RowText, alert: &Alert) -> (Vec<(&'static str, String)>, Labels) {
-    let (mut links, others) = text.body(&alert.annotations);
-    if is_web_url(&alert.generator_url) {
-        links.push(("Source", alert.generator_url.to_string()));
-    }
-    (links, others)
-}
-
-/// Returns the URL of the runbook among `links`, which are texts with their URLs.
-pub fn runbook<'l>(links: &'l [(&str, String)]) -> Option<&'l str> {
-    links.iter().find(|(text, _)| matches!(*text, "Runbook" | "Playbook")).map(|(_, url)| url.as_str())
-}
-
-/// Returns the text of the link from a group to the table view. `alerts` is the number of its alerts that have no row.
-pub fn beyond_rows(alerts: usize) -> String {
-    if alerts == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(alerts)) }
 }
 
 /// Returns the number of `members` that count as firing, or `None` if all or none of them do.

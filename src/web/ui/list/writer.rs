@@ -17,11 +17,23 @@ pub struct RowWriter<'s> {
     /// The names of the cluster's nodes, so that a row can say which node sent a notification.
     pub nodes: Vec<String>,
     pub history: &'s Reader,
+    /// Whether rows say how long ago their alerts began. A live update leaves that to the script, so that it stays the
+    /// same while only time passes.
+    pub shows_ages: bool,
 }
 
 impl<'s> RowWriter<'s> {
     pub fn new(cx: &Context<'s>, dispatcher: &'s Dispatcher, query: &'s ListQuery) -> Self {
         let Context { request, snapshot, .. } = *cx;
-        RowWriter { dispatcher, cx: *cx, request, query, snapshot, nodes: cx.node_names(), history: cx.decisions() }
+        RowWriter {
+            dispatcher,
+            cx: *cx,
+            request,
+            query,
+            snapshot,
+            nodes: cx.node_names(),
+            history: cx.decisions(),
+            shows_ages: true,
+        }
     }
 }

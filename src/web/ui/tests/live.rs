@@ -14,17 +14,88 @@ fn ids(text: &str, mark: &str) -> Vec<String> {
 fn live(page: &str, shown: &str) -> String {
     let form = page.split("<form id=\"alert-list\"").nth(1).unwrap().split('>').next().unwrap();
     let url = resolved("/alerts", &attribute(form, "data-live").unwrap());
-    format!(
-        "{url}{}groups={}&alerts={}",
-        if url.contains('?') { '&' } else { '?' },
-        ids(shown, "data-g").join("."),
-        ids(shown, "data-a").join(".")
-    )
+
+    let describe = |group| ["data-g", "data-content", "data-a"].map(|mark| ids(group, mark)).concat().join(".");
+    let groups: Vec<_> = shown.split("<section class=\"g").skip(1).map(describe).collect();
+    let items = if groups.is_empty() { ids(shown, "data-a") } else { groups };
+    format!("{url}{}shown={}", if url.contains('?') { '&' } else { '?' }, items.join("&shown="))
 }
 
-fn item<'p>(fragment: &'p str, mark: &str, id: &str) -> Option<&'p str> {
-    let (_, rest) = fragment.split_once(&format!("<li {mark}=\"{id}\""))?;
-    Some(rest.split("<li ").next().unwrap())
+/// Returns the markup of the row or group `id`, without ages.
+fn item(html: &str, mark: &str, id: &str) -> Option<String> {
+    let (before, rest) = html.split_once(&format!(" {mark}=\"{id}\""))?;
+    let tag = before.rsplit('<').next()?.split(' ').next()?;
+    let markup = rest.split(&format!("</{tag}>")).next()?;
+    Some(regex::Regex::new("</time> <span>[^<]*").unwrap().replace_all(markup, "").into_owned())
+}
+
+/// Returns the ids of the groups or rows that an update counts as belonging on the page.
+fn listed(update: &str) -> Vec<String> {
+    ids(update.split("id=\"listed\"").nth(1).unwrap(), "value")
+}
+
+fn pod(n: usize, start: &str, is_firing: bool) -> serde_json::Value {
+    let end = if is_firing { "2096-01-01T00:00:00Z" } else { "2021-01-01T00:00:00Z" };
+    serde_json::json!({"labels": {"alertname": "A", "pod": format!("p{n}")}, "startsAt": start, "endsAt": end})
+}
+
+#[tokio::test]
+async fn an_update_renders_unchanged_rows_and_heads_as_the_page_did() {
+    let browser = Browser::new();
+    let disk = |instance| [("alertname", "DiskFull"), ("dc", "a"), ("instance", instance)];
+    browser.post_labels(&[&disk("i1"), &disk("i2"), &[("alertname", "Single"), ("pod", "p")]]).await;
+
+    for view in ["groups", "routes", "flat", "custom"] {
+        let page = browser.page(&format!("/alerts?view={view}")).await;
+        let update = browser.page(&live(&page, &page)).await;
+        assert_eq!(ids(&page, "data-a").len(), 3);
+        for mark in ["data-g", "data-a"] {
+            for id in ids(&page, mark) {
+                assert_eq!(item(&update, mark, &id), item(&page, mark, &id), "{view}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn alerts_that_come_and_go_are_counted_also_in_a_closed_or_long_group() {
+    const OLD: &str = "2020-01-01T00:00:00Z";
+    const NEW: &str = "2020-06-01T00:00:00Z";
+
+    for (size, is_closed) in [(3, false), (60, false), (60, true)] {
+        for (added, start, left) in [(1, NEW, 1), (1, OLD, 1), (2, NEW, 3), (2, OLD, 0), (0, NEW, 2), (0, NEW, 0)] {
+            let browser = Browser::new();
+            browser.post_alerts(&(0..size).map(|n| pod(n, OLD, true)).collect::<serde_json::Value>().to_string()).await;
+            if is_closed {
+                browser.post_labels(&[&[("alertname", "Other")]]).await;
+            }
+            let page = browser.page("/alerts?sort=name").await;
+            assert_eq!(page.contains("data-fragment"), is_closed);
+
+            let changes = (0..left).map(|n| pod(n, OLD, false)).chain((0..added).map(|n| pod(100 + n, start, true)));
+            browser.post_alerts(&changes.collect::<serde_json::Value>().to_string()).await;
+            let update = browser.page(&live(&page, &page)).await;
+            let counted = ["data-added", "data-left"].map(|mark| ids(&update, mark)[0].parse::<usize>().unwrap());
+            assert_eq!(counted, [added, left], "{size} alerts, closed: {is_closed}, start: {start}");
+            assert!(ids(&update, "data-a").iter().all(|id| page.contains(id)), "a new alert gets no row");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_list_turns_to_the_page_of_an_alert_and_gives_it_a_row() {
+    let browser = Browser::new();
+    for n in 0..110 {
+        crate::web::ui::testing::post_many(&browser.api, &format!("A{n:03}"), if n == 105 { 70 } else { 2 }).await;
+    }
+
+    for alert in browser.api.alerts.snapshot().iter().step_by(23) {
+        for view in ["groups", "routes", "flat", "custom"] {
+            let id = alert.fingerprint().to_string();
+            let page = browser.page(&format!("/alerts?view={view}&sort=name&show={id}")).await;
+            assert!(ids(&page, "data-a").contains(&id), "{view}: {:?}", alert.labels());
+        }
+    }
 }
 
 #[tokio::test]
@@ -57,7 +128,7 @@ async fn an_update_has_the_current_state_of_each_shown_alert() {
         assert!(item(&fragment, "data-a", &silenced).unwrap().contains("“swap” (mira)"), "{fragment}");
         assert!(item(&fragment, "data-a", &silenced).unwrap().contains("End silence"), "{fragment}");
         assert!(!item(&fragment, "data-a", &stays).unwrap().contains("silenced"), "{fragment}");
-        assert!(!view.is_empty() || fragment.contains(" data-size=\"3\""), "i4 came: {fragment}");
+        assert!(!view.is_empty() || fragment.contains(" data-added=\"1\""), "i4 came: {fragment}");
     }
 }
 
@@ -78,7 +149,7 @@ async fn alerts_that_moved_to_another_page_are_not_reported_as_gone() {
         let mark = if view.is_empty() { "data-g" } else { "data-a" };
         let shown = ids(&before, mark);
         assert!(shown.len() >= 50 && shown.iter().all(|id| item(&fragment, mark, id).is_some()), "{fragment}");
-        assert_eq!(fragment.matches(" data-off").count(), 3, "{fragment}");
+        assert_eq!(shown.iter().filter(|id| !listed(&fragment).contains(id)).count(), 3, "{fragment}");
     }
 }
 
@@ -93,7 +164,8 @@ async fn the_second_page_gets_its_own_updates() {
         let next = links(&browser.page(first).await).into_iter().find(|link| link.contains("after=")).unwrap();
         let second = browser.page(&resolved("/alerts", &next)).await;
         assert_eq!(ids(&second, mark).len(), 20);
-        assert_eq!(ids(&browser.page(&live(&second, &second)).await, mark), ids(&second, mark));
+        let update = browser.page(&live(&second, &second)).await;
+        assert_eq!([ids(&update, mark), listed(&update)], [ids(&second, mark), ids(&second, mark)]);
     }
 }
 
@@ -136,8 +208,6 @@ async fn alerts_that_move_up_from_the_next_page_are_not_reported_as_new() {
 
         let fragment = browser.page(&live(&before, &before)).await;
         let shown = ids(&before, mark);
-        let added = ids(&fragment, mark).into_iter().filter(|id| !shown.contains(id));
-        let are_new = added.map(|id| !item(&fragment, mark, &id).unwrap().starts_with(" data-off"));
-        assert_eq!(Vec::from_iter(are_new), [true, false, false], "{fragment}");
+        assert_eq!(listed(&fragment).iter().filter(|id| !shown.contains(id)).count(), 1, "{fragment}");
     }
 }

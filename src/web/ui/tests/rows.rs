@@ -78,7 +78,7 @@ async fn the_text_of_a_row_does_not_depend_on_its_neighbours() {
             let alert = json!({"labels": {"alertname": "A", "pod": pod}, "annotations": annotations});
             browser.post_alerts(&json!([alert]).to_string()).await;
 
-            for path in ["/", "/?view=custom", "/?view=flat", "/ui/live?view=flat"] {
+            for path in ["/", "/?view=custom", "/?view=flat"] {
                 let rows = texts(&browser.page(path).await.replace("</div>", "</span>"), "gx", "</span>");
                 assert!(rows.iter().any(|row| row == expected), "{path}: {rows:?}");
             }
