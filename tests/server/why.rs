@@ -86,15 +86,19 @@ fn no_match_gets_a_hint_and_many_get_an_overview_beside_what_scripts_read() {
 
 #[test]
 fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
-    for (flags, words) in
-        [(&["--no-silences.send-resolved"][..], "waits for the silence"), (&[], "is due by the next flush")]
-    {
+    // An end that is posted before its time is an expiry.
+    for (flags, count, ends_in, words) in [
+        (&["--no-silences.send-resolved"][..], 1, 0, "waits for the silence"),
+        (&[], 1, 0, "is due by the next flush"),
+        (&[], 1, 5, "is silenced and has only expired"),
+        (&[], 2, 0, "it does not close its group"),
+    ] {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook, 0));
         let server = Server::start(dir.path(), flags);
-        let mut alerts = alerts(1);
+        let mut alerts = alerts(count);
         server.post_alerts(&alerts);
-        wait_for_answer(&server, "DiskFull", "Notified at");
+        wait_for_answer(&server, "instance=db-0", "Notified at");
 
         let silenced = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
             .env_clear()
@@ -104,9 +108,9 @@ fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
             .unwrap();
         assert!(silenced.status.success(), "{silenced:?}");
 
-        alerts[0]["endsAt"] = json!(chrono::Utc::now());
+        alerts[0]["endsAt"] = json!(chrono::Utc::now() + chrono::TimeDelta::seconds(ends_in));
         server.post_alerts(&alerts);
-        wait_for_answer(&server, "DiskFull", words);
+        wait_for_answer(&server, "instance=db-0", words);
     }
 }
 

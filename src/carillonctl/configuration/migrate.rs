@@ -90,6 +90,9 @@ const OWN_FLAGS: [&str; 18] = [
 const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alertmanager accepts are refused, such as those with RSA \
                          keys below 1,024 bits or SHA-1 in the handshake (docs/differences.md). Send a test notification after the switch";
 
+const SILENCED_ENDS: &str = "unlike Alertmanager, Carillon sends the \"resolved\" of a notified alert during its silence, so that \
+                             the incident closes (docs/on-call.md). With --no-silences.send-resolved it waits for the silence's end";
+
 /// The default configuration file of Debian's and Ubuntu's Alertmanager package, whose default paths differ from
 /// upstream's.
 const DEBIAN_CONFIG: &str = "/etc/prometheus/alertmanager.yml";
@@ -306,6 +309,10 @@ impl Report {
         self.long_repeats(&config.route, options.retention);
         if !config.inhibit_rules.is_empty() && options.dispatch_start_delay < START_DELAY {
             self.start_delay(options);
+        }
+        let mut all = config.receivers.iter().flat_map(|receiver| &receiver.integrations);
+        if options.silences_send_resolved && all.any(|integration| integration.send_resolved) {
+            self.add(Severity::Note, "send_resolved", SILENCED_ENDS);
         }
         self.sections(loaded, options);
         let has_cluster_tls = options.cluster.as_ref().is_some_and(|cluster| cluster.tls_config.is_some());
@@ -661,6 +668,28 @@ mod tests {
 
         let alone = with(rule, &[]);
         assert!(alone.ends_with(plain) && alone.contains(&format!("{delay} prevents that. But without")), "{alone}");
+    }
+
+    #[test]
+    fn the_default_for_silenced_ends_is_named_where_it_applies() {
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("am.yml");
+
+        for (send_resolved, flag, is_named) in
+            [(true, None, true), (false, None, false), (true, Some("--no-silences.send-resolved"), false)]
+        {
+            let hook = format!("webhook_configs: [{{url: 'http://127.0.0.1/', send_resolved: {send_resolved}}}]");
+            fs::write(&config, format!("route: {{receiver: r}}\nreceivers: [{{name: r, {hook}}}]")).unwrap();
+            let mut flags = vec![
+                format!("--storage.path={}", dir.path().display()),
+                format!("--config.file={}", config.display()),
+                "--cluster.listen-address=".to_owned(),
+            ];
+            flags.extend(flag.map(str::to_owned));
+
+            let (text, good) = migrate(&flags);
+            assert_eq!((good, text.contains(SILENCED_ENDS)), (true, is_named), "{text}");
+        }
     }
 
     #[test]

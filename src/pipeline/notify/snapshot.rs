@@ -9,7 +9,7 @@ use crate::{
     },
     base::{
         clock::{self, Time},
-        durations::{CLOCK_ERROR, NETWORK_DELAY},
+        durations::{CLOCK_ERROR, HOLD, NETWORK_DELAY},
     },
     state::nflog::{AlertHash, End, Fired, History, LastStatus, NodeHash, Resolved},
 };
@@ -21,7 +21,8 @@ pub enum Muting {
     /// The alert is muted only by acknowledgements, the earliest of which began at this time. An acknowledgement is a
     /// silence that mutes an alert only while it fires.
     Acknowledged(Time),
-    /// The alert is silenced, but `--silences.send-resolved` lets its resolution through.
+    /// The alert is silenced, but `--silences.send-resolved` lets its resolution through. That causes a message only if
+    /// it closes the group.
     UntilResolved,
     /// Only a time interval of the route mutes the alert.
     Interval,
@@ -101,6 +102,13 @@ impl AlertSnapshot {
             Muting::UntilResolved => !self.phase.is_resolved(),
             Muting::Interval | Muting::Suppressed => true,
         }
+    }
+
+    /// Returns the time from which `--silences.send-resolved` lets the alert's resolution through a silence. An alert
+    /// that has only expired waits, because its Prometheus may be restarting, and people set silences for just that.
+    #[must_use]
+    pub fn passes_silences_from(&self) -> Time {
+        if self.phase == Phase::Expired { self.ends_at + HOLD } else { Time::MIN_UTC }
     }
 
     /// Returns the record of the alert's resolution for the notification log. The recorded end is never before the

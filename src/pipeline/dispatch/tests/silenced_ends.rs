@@ -118,3 +118,52 @@ async fn the_end_of_a_drills_alert_passes_no_silence() {
     w.at(50.0).await;
     assert_eq!(w.hook(0).accepted(), ["0.0 first notification: CarillonDrill"]);
 }
+
+/// Posts the alert `a`, which has fired since second 0, with this end.
+fn post_a(w: &World, ends: f64) {
+    w.put(&[w.posted(&[("alertname", "a")], Some(w.time(0.0)), Some(w.time(ends)))]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expiry_passes_a_silence_only_after_the_hold() {
+    for (silenced_until, second) in [(3000.0, "930.0"), (95.0, "100.0")] {
+        let w = world();
+        post_a(&w, 25.0);
+        w.at(1.0).await;
+        silence(&w.silences, "alertname=a", w.time(silenced_until)).await;
+
+        w.at(1000.0).await;
+        assert_eq!(w.hook(0).accepted()[1..], [format!("{second} all alerts resolved:  / a")]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_alert_that_expires_and_returns_within_the_hold_keeps_its_incident() {
+    let w = world();
+    post_a(&w, 25.0);
+    w.at(1.0).await;
+    silence(&w.silences, "alertname=a", w.time(3000.0)).await;
+    w.at(900.0).await;
+    post_a(&w, 3000.0);
+
+    w.at(2000.0).await;
+    assert_eq!(w.hook(0).accepted(), ["0.0 first notification: a"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_end_beside_a_firing_alert_is_listed_by_the_next_message() {
+    for (fires_later, second) in
+        [(&["c"][..], "50.0 new alerts added: b c / a"), (&[], "100.0 some alerts resolved: b / a")]
+    {
+        let w = world();
+        w.fire(&["a", "b"]);
+        w.at(1.0).await;
+        silence(&w.silences, "alertname=a", w.time(95.0)).await;
+        w.resolve(&["a"]);
+        w.at(45.0).await;
+        w.fire(fires_later);
+
+        w.at(150.0).await;
+        assert_eq!(w.hook(0).accepted()[1..], [second]);
+    }
+}

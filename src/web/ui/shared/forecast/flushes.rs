@@ -20,8 +20,9 @@ pub struct Member {
     /// affect when the group's notifications are sent.
     pub is_wanted: bool,
     pub is_resolved: bool,
-    /// Whether the alert is resolved, and `--silences.send-resolved` lets that be notified during a silence.
-    pub passes_silences: bool,
+    /// From when a notification lists this resolved alert although it is silenced; `None` if none does. A silenced
+    /// resolution causes a notification only to close the group, and that moves no firing alert's notification.
+    pub passes_silences_from: Option<Time>,
     pub silences: Vec<Window>,
     /// When the alert was last notified, or `None` if the last notification did not include it.
     pub notified: Option<Time>,
@@ -61,11 +62,6 @@ impl Flushes<'_> {
             }
 
             let next = members.iter().filter_map(|member| self.caused_by(member)).min()?;
-            if let Some(until) = resolved_deferred_until(&members, next.at) {
-                self.next = self.first_flush(until)?;
-                continue;
-            }
-
             for member in &mut members {
                 let is_sent = member.is_sent_at(next.at);
                 if is_sent && member.is_wanted && next.at >= from {
@@ -88,7 +84,7 @@ impl Flushes<'_> {
         for _ in 0..STEPS_MAX {
             let unmuted = (self.unmuted_from)(at)?;
             let is_due = member.is_due_at(at, self.group_interval);
-            let until = match member.blocked_until(at) {
+            let until = match member.silenced_until(at) {
                 _ if unmuted > at => unmuted,
                 Some(end) => end,
                 None if is_due || self.repeat_at <= at => {
@@ -115,20 +111,6 @@ impl Flushes<'_> {
     }
 }
 
-/// Returns the time to which a notification at `at` is postponed, or `None` if it is sent on time.
-///
-/// A notification that reports only silenced, resolved alerts would make the receiver close the incident. So while an
-/// alert that the receiver knows of still fires, it waits until the first of `members` is no longer silenced.
-fn resolved_deferred_until(members: &[Member], at: Time) -> Option<Time> {
-    let is_open = members.iter().any(|member| !member.is_resolved && member.notified.is_some());
-    let are_all_silenced = members.iter().all(|member| !member.is_sent_at(at) || member.silenced_until(at).is_some());
-    if !is_open || !are_all_silenced {
-        return None;
-    }
-
-    members.iter().filter_map(|member| member.silenced_until(at)).min()
-}
-
 impl Member {
     fn ends(&self) -> impl Iterator<Item = Time> {
         self.silences.iter().map(|silence| silence.ends_at)
@@ -139,13 +121,9 @@ impl Member {
         active.map(|silence| silence.ends_at).max()
     }
 
-    /// Returns the end of the silences that keep this member out of a notification at `at`, if any do.
-    fn blocked_until(&self, at: Time) -> Option<Time> {
-        if self.passes_silences { None } else { self.silenced_until(at) }
-    }
-
     fn is_sent_at(&self, at: Time) -> bool {
-        self.blocked_until(at).is_none() && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
+        let passes = self.passes_silences_from.is_some_and(|from| from <= at) || self.silenced_until(at).is_none();
+        passes && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
     }
 
     /// Whether this alert is due for a notification at `at` without waiting for `repeat_interval`. It is if the last
@@ -174,7 +152,7 @@ mod tests {
         Member {
             is_wanted: true,
             is_resolved: false,
-            passes_silences: false,
+            passes_silences_from: None,
             silences,
             notified: Some(at(20)),
             unconfirmed_until: None,
@@ -200,14 +178,20 @@ mod tests {
     }
 
     #[test]
-    fn only_an_unsilenced_resolution_closes_the_incident_of_a_silenced_alert() {
-        let end = |until| Member { is_resolved: true, passes_silences: true, notified: None, ..silenced(0, until) };
-        let firing = || Member { is_wanted: false, ..silenced(24, 60) };
+    fn a_silenced_resolution_waits_for_another_notification_or_the_end_of_its_silence() {
+        let end = |passes_from, until| Member {
+            is_resolved: true,
+            passes_silences_from: Some(at(passes_from)),
+            notified: None,
+            ..silenced(0, until)
+        };
+        let other = |member| Member { is_wanted: false, ..member };
 
-        assert_eq!(first(vec![end(0), firing()]), Some(at(25)));
-        assert_eq!(first(vec![end(40), firing()]), Some(at(40)));
-        assert_eq!(first(vec![end(90), firing()]), Some(at(60)));
-        assert_eq!(first(vec![end(90)]), Some(at(25)));
+        assert_eq!(first(vec![other(end(0, 0)), silenced(0, 0)]), Some(at(25)));
+        assert_eq!(first(vec![other(end(0, 40)), silenced(0, 0)]), Some(at(40)));
+        assert_eq!(first(vec![other(end(0, 500)), silenced(0, 0)]), Some(at(120)));
+        assert_eq!(first(vec![end(0, 90), other(silenced(24, 60))]), Some(at(60)));
+        assert_eq!(first(vec![end(70, 90), other(silenced(24, 60))]), Some(at(90)));
     }
 
     #[test]

@@ -180,10 +180,11 @@ impl<'a> Forecast<'a> {
             let entry = log.entry.as_deref();
             let dedup = dedup::Dedup::new(entry, None, snapshot.now);
             let is_open = entry.is_some_and(dedup::says_firing);
+            let state_of =
+                |alert: &Entry| AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
             let is_due = |alert: &&Arc<Entry>| {
-                let alert_snapshot = AlertSnapshot::of(&alert.lock(), AlertHash::of(alert.labels()), snapshot.now);
                 log.send_resolved
-                    && match dedup.dedup_status(&alert_snapshot).0 {
+                    && match dedup.dedup_status(&state_of(alert)).0 {
                         DedupStatus::End => true,
                         DedupStatus::UnknownEnd => is_open,
                         _ => false,
@@ -197,16 +198,16 @@ impl<'a> Forecast<'a> {
             let resolved = group.info.entries.iter().take(OTHERS_MAX).filter(is_due).map(|alert| Member {
                 is_wanted: false,
                 is_resolved: true,
-                passes_silences: passes_silences(alert),
-                silences: self.silences(alert.labels(), false),
+                passes_silences_from: passes_silences(alert).then(|| state_of(alert).passes_silences_from()),
+                silences: self.silences(alert.labels(), false, |silence| silence.acknowledgement().is_none()),
                 notified: None,
                 unconfirmed_until: None,
             });
             let members = all.clone().map(|(alert, is_wanted)| Member {
                 is_wanted,
                 is_resolved: false,
-                passes_silences: false,
-                silences: self.silences(alert.labels(), is_wanted),
+                passes_silences_from: None,
+                silences: self.silences(alert.labels(), is_wanted, |_| true),
                 notified: alert.notified_at(entry, snapshot.now),
                 unconfirmed_until: alert.unconfirmed_until,
             });
@@ -224,7 +225,7 @@ impl<'a> Forecast<'a> {
         notifications.min()
     }
 
-    fn silences(&self, labels: &Labels, has_draft: bool) -> Vec<Window> {
+    fn silences(&self, labels: &Labels, has_draft: bool, applies: fn(&Silence) -> bool) -> Vec<Window> {
         let mut all = if has_draft { self.draft.clone() } else { Vec::new() };
         if !self.spend(LOOKUP_WORK) {
             return all;
@@ -234,7 +235,9 @@ impl<'a> Forecast<'a> {
         let mut matching = self.matching.borrow_mut();
         for silence in matching.entry(labels.fingerprint()).or_insert_with(|| self.cx.matching_silences(labels)) {
             self.spend(LOOKUP_WORK);
-            all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(silence)));
+            if applies(silence) {
+                all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(silence)));
+            }
         }
         all
     }
