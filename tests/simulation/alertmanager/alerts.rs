@@ -14,6 +14,9 @@ use crate::{
     scenario::Ms,
 };
 
+/// For [`Difference::EndsPassSilences`]: how long an alert that has only expired stays behind a silence.
+const EXPIRY_HELD_FOR: Wall = 15 * 60_000;
+
 /// An alert as a sender posts it.
 #[derive(Clone)]
 pub struct Post {
@@ -46,6 +49,12 @@ impl Alert {
     /// Whether it is over although no sender has said so.
     pub(super) fn has_expired(&self, now: Wall) -> bool {
         self.posted_at < self.ends_at && self.ends_at <= now
+    }
+
+    /// Whether it is over so surely that [`Difference::EndsPassSilences`] applies.
+    pub(super) fn is_surely_over(&self, now: Wall) -> bool {
+        let held_for = if self.has_expired(now) { EXPIRY_HELD_FOR } else { 0 };
+        self.ends_at + held_for <= now
     }
 
     /// Whether it starts or ends within the older one.

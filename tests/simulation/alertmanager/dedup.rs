@@ -128,7 +128,8 @@ impl Comparison<'_> {
         batch
     }
 
-    /// Whether the alert is in the batch only because ends pass silences.
+    /// Whether the alert is in the batch only because ends pass silences. Such an end causes a message only if it
+    /// closes the group.
     fn passes_silence(&self, alert: &Alert) -> bool {
         let is_exempt = matches!(self.attempt, Attempt::Retry { unsilenced } if unsilenced.contains(&alert.hash));
         self.differences.has(EndsPassSilences) && !is_exempt && self.records.is_silenced(&alert.labels, self.now)
@@ -167,7 +168,8 @@ impl Comparison<'_> {
             return (!logged.firing.is_empty()).then_some("Alertmanager: all resolved");
         }
 
-        let has_new_end = next.resolved.iter().any(|hash| !logged.resolved.contains(hash));
+        let mut ends = batch.iter().filter(|(alert, fires)| !fires && !self.passes_silence(alert));
+        let has_new_end = ends.any(|(alert, _)| !logged.resolved.contains(&alert.hash));
         if self.flush.sends_resolved(self.index) && has_new_end {
             return Some("Alertmanager: some resolved");
         }
@@ -188,7 +190,8 @@ impl Comparison<'_> {
     }
 
     fn is_awaited_end(&self, alert: &Alert) -> bool {
-        self.differences.has(ResolvedAfterMute) && self.flush.sends_resolved(self.index) && self.notified.is_open(alert)
+        let is_awaited = self.flush.sends_resolved(self.index) && self.notified.is_open(alert);
+        self.differences.has(ResolvedAfterMute) && is_awaited && !self.passes_silence(alert)
     }
 
     /// Whether a silence of at least `group_interval` has ended lately, and after the alert was last notified.

@@ -104,7 +104,7 @@ impl Alertmanager {
 
         batch.retain(|(alert, _)| !state.alerts.inhibit(&alert.labels, &flush.config.inhibit, now));
         batch.retain(|(alert, fires)| {
-            let passes_silences = self.differences.has(EndsPassSilences) && !fires;
+            let passes_silences = self.differences.has(EndsPassSilences) && !fires && alert.is_surely_over(now);
             passes_silences || !state.records.is_silenced(&alert.labels, now)
         });
         batch

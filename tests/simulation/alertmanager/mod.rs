@@ -225,9 +225,10 @@ impl Alertmanager {
         let state = self.state.lock();
         let now = self.now();
         let alert = state.alerts.all().into_iter().find(|alert| *alert.labels == *labels);
-        let fires = alert.map(|alert| alert.ends_at > now);
+        let fires = alert.as_ref().map(|alert| alert.ends_at > now);
 
-        let passes_silences = self.differences.has(Difference::EndsPassSilences) && fires != Some(true);
+        let passes_silences =
+            self.differences.has(Difference::EndsPassSilences) && alert.is_none_or(|alert| alert.is_surely_over(now));
         let is_silenced = !passes_silences && state.records.is_silenced(labels, now);
         let is_muted = is_silenced || state.alerts.inhibit(labels, &state.config.inhibit, now);
 

@@ -5,7 +5,7 @@
 
 use super::{
     life::{ALERTS, Life, Setting, Step},
-    play::{Course, Timeline},
+    play::{Course, Timeline, View},
     stage::BEAT,
 };
 use crate::{
@@ -128,11 +128,11 @@ fn wrong_at_end(
     (is_open && was_answered && takes_ends && !is_kept_open).then_some("a slow receiver's incident is left open")
 }
 
-/// If ends pass silences: whether the last message to the same destination has firings that go on, all muted.
+/// If ends pass silences: whether a silenced end would not close the group. That is so if the last message to the same
+/// destination has closed it already, or has firings that go on.
 fn is_kept_open(life: &Life, model: &Course, ours: &[Delivery], message: &Delivery) -> bool {
     let last = ours.iter().rfind(|one| one.url == message.url && one.group_key == message.group_key);
-    let notified = last.into_iter().flat_map(|last| &last.alerts).filter(|said| said.fires);
-    let mut lasting =
-        notified.filter_map(|said| model.last_view_of(said.alert.0)).filter(|view| view.is_firing()).peekable();
-    !life.has(Setting::SilencesHoldEnds) && lasting.peek().is_some() && lasting.all(|view| view.is_muted)
+    let notified: Vec<&Said> = last.into_iter().flat_map(|last| &last.alerts).filter(|said| said.fires).collect();
+    let goes_on = |said: &&Said| model.last_view_of(said.alert.0).is_some_and(View::is_firing);
+    !life.has(Setting::SilencesHoldEnds) && (notified.is_empty() || notified.iter().any(goes_on))
 }
