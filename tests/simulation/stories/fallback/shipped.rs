@@ -12,7 +12,8 @@ const FIRST_ATTEMPT: u64 = 30;
 
 on_one_node_and_three!(
     a_pager_that_refuses_or_hangs_is_reported_within_two_minutes,
-    an_alert_that_joins_a_hanging_group_waits_for_the_next_attempt_to_fail,
+    an_alert_that_joins_a_hanging_group_is_reported_within_two_minutes,
+    a_hang_that_begins_on_a_resolution_does_not_delay_the_report,
     no_end_is_sent_to_the_fallback,
 );
 
@@ -44,24 +45,32 @@ fn a_pager_that_refuses_or_hangs_is_reported_within_two_minutes(nodes: usize) {
     }
 }
 
-/// docs/operate.md gives these figures.
-fn an_alert_that_joins_a_hanging_group_waits_for_the_next_attempt_to_fail(nodes: usize) {
-    let mut site = failing(nodes, SAMPLE, Failure::Hang);
-    site.until(FIRST_ATTEMPT + 10);
-    site.fire("Disk/b");
+/// The group is flushed every five minutes, and the alert comes 70 s before a flush.
+fn an_alert_that_joins_a_hanging_group_is_reported_within_two_minutes(nodes: usize) {
+    for flush in [5 * MINUTE, 20 * MINUTE] {
+        let mut site = failing(nodes, SAMPLE, Failure::Hang);
+        site.until(FIRST_ATTEMPT + flush - 70);
+        site.fire("Disk/b");
 
-    site.until(FIRST_ATTEMPT + 4 * MINUTE);
-    assert_heard(&site, "fallback", "b", 105..=240);
+        site.until(FIRST_ATTEMPT + flush + 2 * MINUTE);
+        assert_heard(&site, "fallback", "b", flush - 10..=flush + MINUTE);
+    }
 }
 
-#[test]
-fn an_alert_that_joins_after_a_long_hang_waits_for_two_attempts_at_most() {
-    let mut site = failing(1, SAMPLE, Failure::Hang);
-    site.until(FIRST_ATTEMPT + 16 * MINUTE);
+fn a_hang_that_begins_on_a_resolution_does_not_delay_the_report(nodes: usize) {
+    let mut site = Site::new(nodes, SAMPLE);
+    site.fire("Disk/a");
+    site.until(MINUTE);
+    site.fail("pager", Failure::Hang);
+    site.resolve("Disk/a");
+
+    let flush = 15 * MINUTE;
+    site.until(FIRST_ATTEMPT + flush - 10);
     site.fire("Disk/b");
 
-    site.until(FIRST_ATTEMPT + 37 * MINUTE);
-    assert_heard(&site, "fallback", "b", 16 * MINUTE..=37 * MINUTE);
+    site.until(FIRST_ATTEMPT + flush + 2 * MINUTE);
+    assert_heard(&site, "fallback", "b", flush + 45..=flush + 2 * MINUTE);
+    assert_eq!(site.sent("fallback").len(), 1);
 }
 
 fn no_end_is_sent_to_the_fallback(nodes: usize) {
