@@ -10,8 +10,8 @@ tests:
   # No receiver fails in a test, so this one posts the alerts that Carillon would raise.
   - name: the fallback hears of each undelivered alert after 45 s
     alerts:
-      - labels: {alertname: NotificationUndelivered, receiver: pager, alert: DiskFull}
-      - {labels: {alertname: NotificationUndelivered, receiver: pager, alert: NodeDown}, from: 2m}
+      - labels: {alertname: NotificationUndelivered, receiver: pager, alert: DiskFull, undelivered_id: a}
+      - {labels: {alertname: NotificationUndelivered, receiver: pager, alert: NodeDown, undelivered_id: b}, from: 2m}
     expected_notifications:
       - {at: 45s, receiver: fallback, firing: [{alert: DiskFull}]}
       - {at: 2m45s, receiver: fallback, firing: [{alert: NodeDown}]}

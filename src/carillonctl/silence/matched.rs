@@ -4,7 +4,11 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    alert::matcher::{MatchOp, Matcher},
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher},
+        own::spares,
+    },
     base::spelling::nearest,
     carillonctl::{
         configuration::loading,
@@ -16,10 +20,12 @@ use crate::{
     pipeline::on_call::Expectations,
 };
 
-/// Fetches the alerts that match `matchers`, including those that are muted already.
+/// Fetches the alerts that a silence with `matchers` would mute, including those that are muted already.
 pub async fn alerts(server: &Server, matchers: &[Matcher]) -> Result<Vec<Item<Alert>>, ServerError> {
-    let matchers = matchers.iter().map(ToString::to_string).collect();
-    server.alerts(&AlertFilter { matchers, ..AlertFilter::all() }).await
+    let filter = AlertFilter { matchers: matchers.iter().map(ToString::to_string).collect(), ..AlertFilter::all() };
+    let mut alerts = server.alerts(&filter).await?;
+    alerts.retain(|alert| !spares(matchers, &Labels::from_pairs(&alert.value.labels)));
+    Ok(alerts)
 }
 
 /// Returns the hints about `matched`, the alerts that `matchers` match. The first hint has their number.

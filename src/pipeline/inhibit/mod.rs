@@ -284,11 +284,8 @@ impl Inhibitor {
 }
 
 /// Whether `side`, the source or target matchers of an inhibition rule, applies to an alert with `labels`.
-///
-/// Carillon's own `NotificationUndelivered` alert, which reports a failed delivery, matches only if `side` names it
-/// explicitly. Otherwise, under a broad rule, the report and the undelivered alert could inhibit each other.
 fn applies_to(side: &Matchers, labels: &Labels) -> bool {
-    side.matches(labels) && (!own::is_undelivered_alarm(labels) || own::name_undelivered_alarm(side))
+    side.matches(labels) && !own::spares(side, labels)
 }
 
 #[cfg(test)]

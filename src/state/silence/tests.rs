@@ -769,16 +769,18 @@ async fn with_acknowledgements_off_they_are_ordinary_silences_wherever_they_come
 }
 
 #[test]
-fn only_a_matcher_that_rejects_the_empty_value_mutes_the_fallback() {
+fn only_a_silence_that_names_the_fallbacks_alert_mutes_it() {
     let namesake = labels(&[("alertname", "NotificationUndelivered"), ("receiver", "pager")]);
     let alarm = labels(&[("alertname", "NotificationUndelivered"), ("receiver", "pager"), ("undelivered_id", "1")]);
 
     for (text, mutes_alarm) in [
         ("env!=prod", false),
         (r#"env!~"prod|live",team="",alertname=~".*""#, false),
-        ("env!=prod,receiver=pager", true),
-        (r#"alertname!="""#, true),
-        (r#"alertname=~"Notif.+""#, true),
+        ("env!=prod,receiver=pager", false),
+        (r#"alertname=~".+",severity!=critical"#, false),
+        (r#"alertname=~"Notif.+""#, false),
+        ("alertname=NotificationUndelivered,env!=prod", true),
+        (r#"alertname=~"Disk|NotificationUndelivered""#, true),
     ] {
         let silence = silence("1", text, 0, 10, 0);
         assert_eq!((silence.matches(&alarm), silence.matches_once(&alarm)), (mutes_alarm, mutes_alarm), "{text}");

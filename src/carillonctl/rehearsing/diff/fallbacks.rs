@@ -147,7 +147,7 @@ receivers:
             FILE.replace("ROUTE", "").replace("on-call", "pager"),
             old.replace("receiver=on-call", "receiver=team"),
             old.replace(": on-call", ": pager"),
-            old.replace("routes: [", "routes: [{matchers: [alertname=~N.+, severity!=info]}, "),
+            old.replace("routes: [", "routes: [{matchers: [alertname=NotificationUndelivered, receiver=on-call]}, "),
             old.replace(", webhook_configs: [{url: 'http://x/sms'}]", ""),
             old.replace("receiver: sms", "receiver: on-call"),
         ] {

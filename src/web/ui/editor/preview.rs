@@ -6,6 +6,7 @@ use crate::{
     alert::{
         Labels,
         matcher::{MatchOp, Matcher, ParseMode, PatternBudget},
+        own::spares,
     },
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
@@ -274,7 +275,7 @@ impl<'s> Tally<'s> {
         let chosen: Vec<Matcher> =
             lines().filter(|(index, _)| is_on(*index)).map(|(_, matcher)| matcher.clone()).collect();
 
-        for alert in snapshot.alerts.iter().filter(|alert| !silence::spares(&chosen, alert.labels())) {
+        for alert in snapshot.alerts.iter().filter(|alert| !spares(&chosen, alert.labels())) {
             let mut failing = None;
             let mut failures = 0;
             for (index, matcher) in lines().filter(|(index, _)| is_on(*index)) {

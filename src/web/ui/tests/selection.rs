@@ -224,12 +224,16 @@ async fn a_group_that_is_gone_does_not_fall_back_to_the_lists_filter() {
 }
 
 #[tokio::test]
-async fn the_preview_of_a_negative_silence_does_not_count_the_fallback() {
+async fn the_preview_counts_the_fallbacks_alert_only_if_the_silence_names_it() {
     let browser = Browser::new();
     let alarm = [("alertname", "NotificationUndelivered"), ("receiver", "pager"), ("undelivered_id", "1")];
     browser.post_labels(&[&alarm]).await;
 
-    for (matcher, counts_it) in [("n=env&o=!%3D&v=prod", false), ("n=receiver&o=%3D&v=pager", true)] {
+    for (matcher, counts_it) in [
+        ("n=env&o=!%3D&v=prod", false),
+        ("n=receiver&o=%3D&v=pager", false),
+        ("n=alertname&o=%3D&v=NotificationUndelivered", true),
+    ] {
         let preview = browser.page(&format!("/ui/preview?on=0&{matcher}")).await;
         assert_eq!(preview.contains("Silences 1 alert now"), counts_it, "{preview}");
     }

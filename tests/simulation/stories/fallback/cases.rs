@@ -340,14 +340,27 @@ fn a_short_alert_whose_request_hangs_beyond_a_storm_is_reported_through_a_restar
 
 #[test]
 fn nothing_is_raised_without_a_route_that_the_alarm_reaches() {
-    for (from, to) in
-        [("Undelivered]", "Other]"), ("Undelivered]", "Undelivered, receiver=sms]"), ("routes: [", "routes: [{}, ")]
-    {
+    for (from, to) in [("Undelivered]", "Other]"), ("Undelivered]", "Undelivered, receiver=sms]")] {
         let mut site = failing(1, &CONFIG.replace(from, to));
         site.fire("Disk/a");
         site.until(2 * MINUTE);
         assert_eq!(alarms(&mut site).len(), 0, "{to}");
     }
+}
+
+#[test]
+fn an_earlier_route_and_a_wide_silence_do_not_turn_the_fallback_off() {
+    let mut site = failing(1, &CONFIG.replace("routes: [", "routes: [{}, "));
+    let mut silence = site.draft("all but critical alerts", 900);
+    silence["matchers"] = json!([
+        {"name": "alertname", "value": ".+", "isRegex": true},
+        {"name": "severity", "value": "critical", "isRegex": false, "isEqual": false},
+    ]);
+    site.post_silence(&silence);
+    site.fire("Disk/a");
+
+    site.until(2 * MINUTE);
+    site.assert_sent_to("sms", 5, &[(90, ALARM)]);
 }
 
 #[test]
