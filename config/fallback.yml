@@ -11,6 +11,7 @@ route:
   group_by: [alertname]
   routes:
     # The fallback. Carillon raises this alert for the alerts that it cannot deliver to `pager`.
+    # To watch several pagers, write receiver=~"pager|db-pager|web-pager". Without that matcher, it watches all receivers.
     - matchers: [alertname="NotificationUndelivered", receiver="pager"]
       receiver: fallback
       # Without this, a further undelivered alert would wait for the group's next flush.

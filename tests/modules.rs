@@ -69,8 +69,8 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration",
-        "note explain heartbeats lint loading own_functions template_check check_config config_show migrate routes \
-         template",
+        "note explain heartbeats pagers lint loading own_functions template_check check_config config_show migrate \
+         routes template",
     ),
     (
         "carillonctl/configuration/lint",

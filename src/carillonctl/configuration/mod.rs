@@ -9,6 +9,7 @@ pub(super) mod loading;
 pub(super) mod migrate;
 pub(super) mod note;
 pub(super) mod own_functions;
+pub(super) mod pagers;
 pub(super) mod routes;
 pub(super) mod template;
 pub(super) mod template_check;

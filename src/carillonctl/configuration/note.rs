@@ -49,6 +49,8 @@ pub enum Kind {
     AbsentFile,
     /// No error with `--strict`: a fallback that tells nobody takes nothing from the other routes.
     SilentFallback,
+    /// No error with `--strict`: which receivers are pagers is a guess.
+    UnwatchedPager,
     /// No error with `--strict`: the route works, although a later alert may call nobody.
     UngroupedPager,
     /// No error with `--strict`: the root must name a receiver, even if its children are meant to take all alerts.
@@ -58,7 +60,14 @@ pub enum Kind {
 impl Kind {
     /// Whether findings of this kind are only notes, which do not fail `--strict`.
     pub fn is_only_note(self) -> bool {
-        matches!(self, Kind::AbsentFile | Kind::SilentFallback | Kind::UngroupedPager | Kind::BypassedReceiver)
+        matches!(
+            self,
+            Kind::AbsentFile
+                | Kind::SilentFallback
+                | Kind::UnwatchedPager
+                | Kind::UngroupedPager
+                | Kind::BypassedReceiver
+        )
     }
 
     pub fn name(self) -> String {

@@ -4,39 +4,13 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    carillonctl::rehearsing::destinations::{Destination, Destinations, Outlet},
+    carillonctl::{
+        configuration::pagers::{is_outranked, looks_like_pager},
+        rehearsing::destinations::{Destination, Destinations, Outlet},
+    },
     config::Config,
     go::re2::{Anchored, RegexError},
 };
-
-/// Words in a receiver's name that suggest that its webhook or email integration pages somebody. For these kinds of
-/// integration, the name is the only clue.
-const PAGER_WORDS: [&str; 7] = ["page", "pages", "pager", "pagerduty", "paging", "oncall", "sms"];
-/// Words in a receiver's name that suggest that its webhook or email integration leads to a chat and pages nobody, even
-/// if the name also has a word like "oncall", as in `oncall-slack`.
-const CHAT_WORDS: [&str; 9] =
-    ["chat", "channel", "slack", "teams", "msteams", "discord", "telegram", "mattermost", "matrix"];
-
-/// How likely an integration is to wake somebody, in ascending order. Within a receiver, only the integrations of the
-/// highest rank can be pagers.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    ChatOrTicket,
-    Mail,
-    Gateway,
-    PagerService,
-}
-
-impl Rank {
-    fn of(kind: &str) -> Self {
-        match kind {
-            "pagerduty" | "opsgenie" | "victorops" | "incidentio" | "pushover" => Rank::PagerService,
-            "webhook" | "sns" => Rank::Gateway,
-            "email" => Rank::Mail,
-            _ => Rank::ChatOrTicket,
-        }
-    }
-}
 
 /// A regular expression for the names of receivers, as given to `--pager` or `--add-pager`.
 #[derive(Clone, Debug)]
@@ -63,7 +37,8 @@ impl<'c> Pagers<'c> {
     pub fn of(destinations: &'c Destinations<'c>, chosen: Option<&Names>, added: &[Names]) -> Self {
         let configs = destinations.configs;
         let is_meant = |side: usize, outlet: &Outlet<'_>| {
-            let is_default = chosen.is_none() && looks_like_pager(configs[side], outlet);
+            let is_default =
+                chosen.is_none() && looks_like_pager(configs[side], outlet.receiver, outlet.integration.kind);
             is_default || chosen.into_iter().chain(added).any(|names| names.regex.is_match(outlet.receiver))
         };
 
@@ -102,38 +77,15 @@ impl<'c> Pagers<'c> {
     }
 }
 
-fn ranks(config: &Config, receiver: &str) -> Vec<Rank> {
-    let integrations = config.receiver(receiver).into_iter().flat_map(|receiver| &receiver.integrations);
-    integrations.map(|integration| Rank::of(integration.kind)).collect()
-}
-
 /// Whether an integration is only a side channel, such as a chat beside a paging service in the same receiver. `diff`
 /// never treats a side channel as paging somebody, even if the new configuration removes the paging service.
 fn is_mere_copy(configs: [&Config; 2], [old, new]: &Destination<'_>) -> bool {
-    let is_outranked = |side: usize, outlet: &Outlet<'_>| {
-        ranks(configs[side], outlet.receiver).into_iter().any(|rank| rank > Rank::of(outlet.integration.kind))
-    };
+    let is_copy =
+        |side: usize, outlet: &Outlet<'_>| is_outranked(configs[side], outlet.receiver, outlet.integration.kind);
 
     if old.is_empty() {
-        new.iter().all(|outlet| is_outranked(0, outlet) || is_outranked(1, outlet))
+        new.iter().all(|outlet| is_copy(0, outlet) || is_copy(1, outlet))
     } else {
-        old.iter().all(|outlet| is_outranked(0, outlet))
+        old.iter().all(|outlet| is_copy(0, outlet))
     }
-}
-
-fn looks_like_pager(config: &Config, outlet: &Outlet<'_>) -> bool {
-    match Rank::of(outlet.integration.kind) {
-        Rank::PagerService => true,
-        Rank::ChatOrTicket => false,
-        Rank::Gateway | Rank::Mail => {
-            let has_chat_beside = ranks(config, outlet.receiver).contains(&Rank::ChatOrTicket);
-            let leads_to_chat = has_word(outlet.receiver, &CHAT_WORDS) && !has_chat_beside;
-            has_word(outlet.receiver, &PAGER_WORDS) && !leads_to_chat
-        }
-    }
-}
-
-fn has_word(name: &str, words: &[&str]) -> bool {
-    let name = name.to_ascii_lowercase().replace(['_', ' '], "-").replace("on-call", "oncall");
-    name.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| words.contains(&word))
 }
