@@ -376,6 +376,32 @@ async fn a_damaged_page_loses_nothing_of_the_journal_and_any_other_loss_is_repor
 }
 
 #[tokio::test]
+async fn closing_writes_a_deleted_database_anew_but_spares_a_backup_in_its_place() {
+    for has_backup in [false, true] {
+        let temp_dir = tempfile::tempdir().unwrap();
+        let [path, backup] = ["data", "backup"].map(|name| temp_dir.path().join(name));
+        let other = Store::open(&backup, metrics()).unwrap();
+        other.put(Table::Silences, key(2), vec![2]).await.unwrap();
+        other.close().await.unwrap();
+        drop(other);
+
+        let store = Store::open(&path, metrics()).unwrap();
+        Memory::of(&store).put(Table::Silences, &key(1), Some(&vec![1]));
+        store.put(Table::Silences, key(1), vec![1]).await.unwrap();
+
+        std::fs::remove_dir_all(&path).unwrap();
+        if has_backup {
+            std::fs::rename(&backup, &path).unwrap();
+        }
+        assert_eq!(store.close().await.is_err(), has_backup);
+        drop(store);
+
+        let expected = if has_backup { one(2, &[2]) } else { one(1, &[1]) };
+        assert_eq!(content(&Store::open(&path, metrics()).unwrap(), Table::Silences), expected);
+    }
+}
+
+#[tokio::test]
 async fn a_deleted_or_replaced_file_fails_the_next_write_and_everything_is_written_anew() {
     let accidents: [fn(&Path) -> io::Result<()>; 4] = [
         |path| std::fs::remove_dir_all(path),
