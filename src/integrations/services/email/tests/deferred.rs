@@ -135,6 +135,22 @@ async fn each_address_gets_the_same_mail_once_when_its_deferral_ends_whatever_th
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_552_to_a_recipient_defers_it_unless_its_status_is_about_the_mailbox() {
+    for (reply, offers) in [
+        ("552 Too many recipients", &["abc!", "c!"][..]),
+        ("552 5.5.3 Too many recipients", &["abc!", "c!"]),
+        ("552 5.2.2 Mailbox full", &["abc!"]),
+    ] {
+        let office = Office::new(&[(TO_C, reply)]).await;
+        office.notify().await.unwrap();
+
+        office.server.set_acts(Vec::new());
+        office.at(100).await;
+        assert_eq!(office.offers(), offers, "{reply}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_attempt_fails_and_keeps_nothing_unless_some_address_gets_the_mail() {
     for (replies, offers) in [
         (&[("RCPT", FULL)][..], "abc"),
@@ -169,6 +185,7 @@ async fn a_later_5xx_ends_the_offers_to_the_addresses_that_it_is_about() {
     for (later, offers, given_up) in [
         (&[(TO_B, "550 unknown"), (TO_C, FULL)][..], &["abc!", "bc", "c!"][..], 1),
         (&[(TO_C, FULL), ("EOM", "554 spam")], &["abc!", "bc!", "c!"], 1),
+        (&[(TO_C, FULL), ("EOM", "552 too big")], &["abc!", "bc!", "c!"], 1),
         (&[("MAIL", "550 bad sender")], &["abc!", ""], 2),
         (&[("MAIL", "451 try later")], &["abc!", "", "bc!"], 0),
     ] {
