@@ -88,6 +88,17 @@ async fn texts_are_cut_and_an_empty_message_says_so() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_tags_of_html_count_against_the_limit_and_stay_whole() {
+    let vendor = vendor().await;
+    let more = format!(", html: true, message: '{}'", "<b>ж</b>".repeat(200));
+    build(&config_with(&vendor.address.to_string(), &more)).notify(&firing()).await.unwrap();
+
+    let message = parameter(&vendor.last(), "message").unwrap();
+    assert_eq!(message, "<b>ж</b>".repeat(127) + "<b>…</b>");
+    assert_eq!(message.chars().count(), 1024);
+}
+
+#[tokio::test(start_paused = true)]
 async fn keys_from_files_are_templates_and_are_trimmed() {
     let vendor = vendor().await;
     let dir = tempfile::tempdir().unwrap();

@@ -18,7 +18,7 @@ pub enum Limit {
     Bytes(usize),
     /// A number of bytes after JSON escaping, without the enclosing quotes.
     JsonBytes(usize),
-    /// A number of visible code points in HTML. Tags do not count, and an entity counts as one.
+    /// A number of code points in HTML, markup included. Unlike [`Limit::Runes`], a cut keeps the markup valid.
     Html(usize),
     /// A limit on the visible characters of HTML, as Telegram counts them. Only `&lt;`, `&gt;`, `&amp;`, `&quot;` and
     /// numeric entities count as one character, and in malformed HTML the tags count too. `bytes` is a second limit, on
@@ -45,8 +45,7 @@ impl Limit {
     #[must_use]
     pub fn bytes_max(self) -> usize {
         match self {
-            Limit::Runes(runes) => runes * 4,
-            Limit::Html(runes) => runes * 32,
+            Limit::Runes(runes) | Limit::Html(runes) => runes * 4,
             Limit::Bytes(bytes) | Limit::JsonBytes(bytes) | Limit::StrictHtml { bytes, .. } => bytes,
         }
     }
@@ -61,14 +60,13 @@ impl Limit {
 
     fn length(self, text: &str) -> usize {
         match self {
-            Limit::Runes(_) => text.chars().count(),
+            Limit::Runes(_) | Limit::Html(_) => text.chars().count(),
             Limit::Bytes(_) => text.len(),
             Limit::JsonBytes(_) => {
                 let mut out = String::with_capacity(text.len() + 2);
                 json::push_text(&mut out, text);
                 out.len() - 2
             }
-            Limit::Html(_) => pieces(text).filter(|piece| !piece.is_tag()).count(),
             Limit::StrictHtml { .. } => strict_length(text).unwrap_or_else(|| text.chars().count()),
         }
     }
@@ -80,8 +78,7 @@ impl Limit {
             Limit::Runes(limit) => truncate_runes(text, limit).0,
             Limit::Bytes(limit) => truncate_bytes(text, limit).0,
             Limit::JsonBytes(limit) => cut_json(text, limit),
-            Limit::Html(limit) => cut_html(text, limit),
-            Limit::StrictHtml { runes, .. } => {
+            Limit::Html(runes) | Limit::StrictHtml { runes, .. } => {
                 let attempt = |text: &str, limit| {
                     let cut = cut_html(text, limit);
                     self.allows(&cut).then_some(cut)
@@ -325,11 +322,12 @@ mod tests {
     }
 
     #[test]
-    fn html_counts_visible_characters_and_keeps_tags_whole() {
+    fn html_counts_its_markup_and_keeps_tags_whole() {
         let text = "<b>ab</b> &lt;<a href=\"http://x/?a=1\">link</a> < 5 & 6";
-        assert_eq!(Limit::Html(0).length(text), "ab <link < 5 & 6".len());
-        assert_eq!(Limit::Html(5).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
-        assert_eq!(Limit::Html(2).cut(text), "<b>a…</b>");
+        assert_eq!(Limit::Html(0).length(text), text.len());
+        assert_eq!(Limit::Html(43).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
+        assert_eq!(Limit::Html(9).cut(text), "<b>a…</b>");
+        assert_eq!(Limit::Html(4).cut(text), "ab …", "the first tag does not fit");
         assert_eq!(without_markup(text), "ab <link < 5 & 6");
         assert_eq!(plain_text(&format!("{text}<br>&#43;")), "ab <link (http://x/?a=1) < 5 & 6\n+");
     }
@@ -373,7 +371,8 @@ mod tests {
                     let cut = max_length.cut(&text);
                     prop_assert!(max_length.allows(&cut), "{max_length:?} {cut:?}");
                     let kept = cut.split('…').next().unwrap();
-                    prop_assert!(text.starts_with(kept), "{max_length:?} {cut:?}");
+                    let may_lose_markup = max_length == Limit::Html(limit) && text.starts_with('<');
+                    prop_assert!(may_lose_markup || text.starts_with(kept), "{max_length:?} {cut:?}");
                 }
             }
         }
