@@ -40,6 +40,8 @@ struct IntegrationState<J> {
     /// The notifications that wait to start, each with the time at which it was queued. Queue 0 has first attempts, and
     /// queue 1 retries.
     queues: [VecDeque<(J, Instant)>; 2],
+    /// For each of `queues`, whether the integration is in its rotation. It is while the queue has a notification.
+    is_in_rotation: [bool; 2],
     running: usize,
     /// The notifications whose last attempt failed. When another notification to this integration succeeds, those
     /// without the flag are retried early, and their flag is set. If one fails again then, its message is at fault and
@@ -59,7 +61,8 @@ struct IntegrationState<J> {
 pub struct AttemptLimiter<J> {
     states: HashMap<IntegrationKey, IntegrationState<J>>,
     /// The integrations that have queued notifications, each once, in the round-robin order in which they are served.
-    rotation: VecDeque<IntegrationKey>,
+    /// First attempts and retries have a rotation each, so that the kind without room costs no search.
+    rotations: [VecDeque<IntegrationKey>; 2],
     /// The notifications that are queued and have not been started yet, of all integrations.
     waiting: HashSet<J>,
     running: usize,
@@ -70,6 +73,7 @@ impl<J> Default for IntegrationState<J> {
     fn default() -> Self {
         IntegrationState {
             queues: Default::default(),
+            is_in_rotation: [false; 2],
             running: 0,
             failing: HashMap::new(),
             probing: HashSet::new(),
@@ -78,13 +82,16 @@ impl<J> Default for IntegrationState<J> {
     }
 }
 
-impl<J> IntegrationState<J> {
-    fn has_queue(&self) -> bool {
-        self.queues.iter().any(|queue| !queue.is_empty())
+impl<J: Eq + Hash> IntegrationState<J> {
+    fn is_idle(&self) -> bool {
+        self.running == 0 && !self.is_in_rotation.contains(&true) && self.failing.is_empty()
     }
 
-    fn is_idle(&self) -> bool {
-        self.running == 0 && !self.has_queue() && self.failing.is_empty()
+    /// Drops from the front of the queues the jobs that are not `waiting`, because they have started out of turn.
+    fn skip_started(&mut self, waiting: &HashSet<J>) {
+        for queue in &mut self.queues {
+            while queue.pop_front_if(|(job, _)| !waiting.contains(job)).is_some() {}
+        }
     }
 }
 
@@ -96,7 +103,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
         AttemptLimiter {
             states: HashMap::new(),
-            rotation: VecDeque::new(),
+            rotations: Default::default(),
             waiting: HashSet::new(),
             running: 0,
             running_max: third.min(RUNNING_MAX),
@@ -129,8 +136,9 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
             return true;
         }
 
-        if !state.has_queue() {
-            self.rotation.push_back(integration_key.clone());
+        if !state.is_in_rotation[queue] {
+            state.is_in_rotation[queue] = true;
+            self.rotations[queue].push_back(integration_key.clone());
         }
         state.queues[queue].push_back((job.clone(), now));
         self.waiting.insert(job.clone());
@@ -147,6 +155,7 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
             return false;
         }
 
+        state.skip_started(&self.waiting);
         state.running += 1;
         self.running += 1;
         true
@@ -167,27 +176,32 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
     /// with its integration. `None` if none may start.
     pub fn start_next(&mut self, now: Instant) -> Option<(IntegrationKey, J)> {
         let room = self.room();
-        for _ in 0..self.rotation.len() {
-            let integration_key = self.rotation.pop_front()?;
+        (0..room.len()).filter(|queue| room[*queue]).find_map(|queue| self.start_from(queue, now))
+    }
+
+    /// Starts a notification from the queue with the index `queue` of the next integration that has one ready.
+    fn start_from(&mut self, queue: usize, now: Instant) -> Option<(IntegrationKey, J)> {
+        for _ in 0..self.rotations[queue].len() {
+            let integration_key = self.rotations[queue].pop_front()?;
             let Some(state) = self.states.get_mut(&integration_key) else { continue };
 
             let has_slot = state.running < RUNNING_PER_INTEGRATION;
-            let mut job = None;
-            for (queue, has_room) in state.queues.iter_mut().zip(room) {
-                // Skip the jobs that `force` has started, since it leaves them in their queues.
-                while queue.pop_front_if(|(job, _)| !self.waiting.contains(job)).is_some() {}
-                if job.is_none() && has_room {
-                    job = queue.pop_front_if(|(_, since)| has_slot || *since + SLOT_WAIT_MAX <= now);
-                }
-            }
-
-            if state.has_queue() {
-                self.rotation.push_back(integration_key.clone());
-            }
-            if let Some((job, _)) = job {
-                self.waiting.remove(&job);
+            let next = state.queues[queue].pop_front_if(|(_, since)| has_slot || *since + SLOT_WAIT_MAX <= now);
+            if let Some((job, _)) = &next {
+                self.waiting.remove(job);
+                state.skip_started(&self.waiting);
                 state.running += 1;
                 self.running += 1;
+            }
+
+            state.is_in_rotation[queue] = !state.queues[queue].is_empty();
+            if state.is_in_rotation[queue] {
+                self.rotations[queue].push_back(integration_key.clone());
+            } else if state.is_idle() {
+                self.states.remove(&integration_key);
+            }
+
+            if let Some((job, _)) = next {
                 return Some((integration_key, job));
             }
         }
@@ -283,6 +297,8 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
 
 #[cfg(test)]
 mod tests {
+    use std::{cell::Cell, hash::Hasher};
+
     use super::*;
 
     fn integration_key(name: &str) -> IntegrationKey {
@@ -353,5 +369,58 @@ mod tests {
 
         limiter.forget(&a, &1);
         assert!(limiter.states.is_empty());
+    }
+
+    #[test]
+    fn a_forced_job_leaves_nothing_behind() {
+        let mut limiter = AttemptLimiter::new(Some(3));
+        let a = integration_key("a");
+        let at = now();
+        assert_eq!(enter(&mut limiter, "a", 0..4, at), 1);
+        assert!(limiter.force(&a, &3) && limiter.force(&a, &1));
+
+        for _ in 0..3 {
+            limiter.leave(&a);
+        }
+        assert_eq!(started(&mut limiter, at), [2]);
+
+        limiter.leave(&a);
+        assert!(limiter.states.is_empty() && limiter.waiting.is_empty());
+    }
+
+    thread_local!(static LOOKUPS: Cell<usize> = const { Cell::new(0) });
+
+    /// A job that counts how often it is looked up.
+    #[derive(Clone, PartialEq, Eq)]
+    struct Counted(usize);
+
+    impl Hash for Counted {
+        fn hash<H: Hasher>(&self, hasher: &mut H) {
+            LOOKUPS.set(LOOKUPS.get() + 1);
+            self.0.hash(hasher);
+        }
+    }
+
+    #[test]
+    fn starting_a_job_does_not_visit_the_integrations_that_have_no_room() {
+        let mut limiter = AttemptLimiter::new(Some(12));
+        let at = now();
+        for job in 0..2000 {
+            let key = integration_key(&job.to_string());
+            if job % 2 == 1 {
+                limiter.failed(&key, &Counted(job));
+            }
+            limiter.enter(&key, &Counted(job), at);
+        }
+
+        let waiting_retries = limiter.rotations[1].clone();
+        let mut last = integration_key("0");
+        LOOKUPS.set(0);
+        for _ in 0..500 {
+            limiter.leave(&last);
+            last = limiter.start_next(at).unwrap().0;
+            assert!(limiter.start_next(at).is_none());
+        }
+        assert_eq!((LOOKUPS.get(), &limiter.rotations[1]), (500, &waiting_retries));
     }
 }
