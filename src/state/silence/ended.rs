@@ -7,7 +7,7 @@ use chrono::TimeDelta;
 
 use super::{
     index::{Index, IndexKeys, Slot},
-    model::Silence,
+    model::{MatcherSets, Silence},
 };
 use crate::{alert::Labels, base::clock::Time};
 
@@ -56,9 +56,9 @@ impl Ended {
         }
     }
 
-    /// Calls `each` with the sequence number of every recently ended silence that may match `labels`. A silence may be
-    /// reported more than once.
-    pub fn candidates(&self, labels: &Labels, mut each: impl FnMut(Slot)) {
-        self.index.candidates(labels, 0, |slot, _| each(slot));
+    /// Calls `each` with the sequence number and the matchers of every recently ended silence that may match `labels`.
+    /// A silence may be reported more than once.
+    pub fn candidates(&self, labels: &Labels, each: impl FnMut(Slot, &MatcherSets)) {
+        self.index.candidates(labels, 0, each);
     }
 }

@@ -439,6 +439,12 @@ impl Silences {
         self.table().matching(labels)
     }
 
+    /// Returns how many silences [`Silences::matching`] has to compare with `labels`. That is far cheaper to find out.
+    #[must_use]
+    pub fn candidate_count(&self, labels: &Labels) -> usize {
+        self.table().candidate_count(labels)
+    }
+
     /// Whether any silence may have ended recently. It is a cheap check without a lock: if it returns `false`, there is
     /// no need to call [`Silences::lifted`] for any alert.
     #[must_use]

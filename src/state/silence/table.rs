@@ -275,17 +275,24 @@ impl SilenceTable {
     /// Returns the silences that match `labels` and are pending, active or recently ended.
     pub fn matching(&self, labels: &Labels) -> Vec<Arc<Silence>> {
         let mut slots = BTreeSet::new();
-        self.index.candidates(labels, 0, |slot, sets| {
+        self.candidates(labels, |slot, sets| {
             if fits(sets, labels) {
                 slots.insert(slot);
             }
         });
-        self.ended.candidates(labels, |slot| {
-            slots.insert(slot);
-        });
+        slots.iter().filter_map(|slot| self.records.get(slot)).map(|entry| Arc::clone(&entry.silence)).collect()
+    }
 
-        let silences = slots.iter().filter_map(|slot| self.records.get(slot)).map(|entry| &entry.silence);
-        silences.filter(|silence| silence.matches(labels)).cloned().collect()
+    /// Returns how many silences [`SilenceTable::matching`] has to compare with `labels`.
+    pub fn candidate_count(&self, labels: &Labels) -> usize {
+        let mut count = 0;
+        self.candidates(labels, |_, _| count += 1);
+        count
+    }
+
+    fn candidates(&self, labels: &Labels, mut each: impl FnMut(Slot, &MatcherSets)) {
+        self.index.candidates(labels, 0, &mut each);
+        self.ended.candidates(labels, each);
     }
 
     fn update_cache(&mut self, alert: Fingerprint, labels: &Labels, up_to: Slot, cost: &mut QueryCost) {
@@ -347,7 +354,7 @@ impl SilenceTable {
         for (_, slot) in ending {
             attempt(*slot);
         }
-        self.ended.candidates(labels, attempt);
+        self.ended.candidates(labels, |slot, _| attempt(slot));
         last
     }
 

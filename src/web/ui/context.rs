@@ -131,6 +131,11 @@ impl<'a> Context<'a> {
         self.handles.silences.matching(labels)
     }
 
+    /// Returns how many silences [`Self::matching_silences`] has to compare with `labels`.
+    pub fn silence_candidates(&self, labels: &Labels) -> usize {
+        self.handles.silences.candidate_count(labels)
+    }
+
     /// Returns the retained silences that match `labels` and end at `since` or later.
     pub fn silences_matching_since(&self, labels: &Labels, since: Time) -> Vec<Arc<Silence>> {
         let mut all = self.handles.silences.all();

@@ -118,7 +118,7 @@ fn a_forecast_that_is_too_much_work_says_so() {
         site.silence("x", 600);
     }
     let page = site.page(0, "/silences");
-    assert!(page.contains("If nothing else changes") && page.contains("too many alerts for a forecast"));
+    assert!(page.contains("If nothing else changes") && page.contains("was not checked: there are too many alerts"));
     assert!(!page.contains("is not notified"));
 }
 

@@ -1,7 +1,11 @@
 //! Tests that the editor says what a silence covers: the labels that a scope drops, and heartbeats.
 
 use super::*;
-use crate::alert::Labels;
+use crate::{
+    alert::{Labels, matcher::MatchOp},
+    state::silence::{Draft, MatcherText, User},
+    web::{api::testing::api, ui::testing::post_many},
+};
 
 fn not_ready(node: &str) -> [(&str, &str); 6] {
     [
@@ -126,4 +130,28 @@ async fn the_editor_shows_its_forecast_once() {
 
     let shown = page.split("<p ").filter(|text| text.contains(">Ends <b>") && !text.starts_with("hidden"));
     assert_eq!(shown.count(), 1);
+}
+
+#[tokio::test]
+async fn the_editor_says_that_it_made_no_forecast_if_each_alert_meets_many_expressions() {
+    for (pattern, is_checked) in [(".*jobN-.*", false), ("jobN-.*", true)] {
+        let config = "{route: {receiver: r}, receivers: [{name: r, webhook_configs: [{url: 'http://127.0.0.1:1/'}]}]}";
+        let browser = Browser::of(api(config), &WebOptions::default(), "");
+        let now = browser.api.clock.now();
+        for job in 0..1000 {
+            let value = pattern.replace('N', &job.to_string());
+            let matchers = vec![MatcherText { op: MatchOp::Regex, name: "n".to_owned(), value }];
+            let draft = Draft::acknowledgement(matchers, "a".to_owned(), "", now);
+            let id = browser.api.silences.set(draft, &User::default()).await.unwrap();
+            browser.api.silences.expire(id.as_str(), &User::default()).await.unwrap();
+        }
+        post_many(&browser.api, "Storm", 1001).await;
+
+        let page = browser.page("/silences/new?filter=alertname%3DStorm").await;
+        assert!(page.contains("Silences 1,001 alerts now"), "{page}");
+        assert_eq!(
+            (page.contains("If nothing else changes"), page.contains("was not checked")),
+            (is_checked, !is_checked)
+        );
+    }
 }

@@ -40,9 +40,10 @@ const OTHERS_MAX: usize = 256;
 /// silence.
 const DAYS_MAX: usize = 35;
 
-/// The limit on the computation that forecasts may do for one HTTP request. Testing one point in time counts as 1, and
-/// looking up an alert or a silence as [`LOOKUP_WORK`].
+/// The limit on the computation that forecasts may do for one HTTP request. Testing one point in time counts as 1,
+/// comparing a silence with an alert as [`MATCH_WORK`], and looking up an alert or a silence as [`LOOKUP_WORK`].
 const WORK_MAX: usize = 2_000_000;
+const MATCH_WORK: usize = 2;
 const LOOKUP_WORK: usize = 10;
 
 /// Predicts when receivers will next be notified of given alerts. It serves one HTTP request, caches its lookups, and
@@ -110,7 +111,10 @@ impl<'a> Forecast<'a> {
     /// Like [`Self::text`], but only for the groups that `wanted` accepts.
     pub fn text_for(&self, alerts: &[&ShownAlert], from: Time, wanted: impl Fn(&Group) -> bool) -> Html {
         let Context { request, snapshot, .. } = *self.cx;
-        let too_many = || html!("There are too many alerts for a forecast. Each alert’s Why page has one.");
+        let too_many = || {
+            let elsewhere = if alerts.len() > 1 { " Each alert’s Why page has a forecast." } else { "" };
+            html!("Who is notified next was not checked: there are too many alerts and silences.{}", elsewhere)
+        };
         if !self.spend(alerts.len()) {
             return too_many();
         }
@@ -233,7 +237,12 @@ impl<'a> Forecast<'a> {
 
         let mut known = self.windows.borrow_mut();
         let mut matching = self.matching.borrow_mut();
-        for silence in matching.entry(labels.fingerprint()).or_insert_with(|| self.cx.matching_silences(labels)) {
+        let look_up = || {
+            // The index does not narrow down expressions such as `.*db.*`, so an alert may meet thousands.
+            self.spend(MATCH_WORK * self.cx.silence_candidates(labels));
+            self.cx.matching_silences(labels)
+        };
+        for silence in matching.entry(labels.fingerprint()).or_insert_with(look_up) {
             self.spend(LOOKUP_WORK);
             if applies(silence) {
                 all.extend_from_slice(known.entry(silence.id.clone()).or_insert_with(|| self.windows_of(silence)));
