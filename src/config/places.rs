@@ -59,10 +59,14 @@ pub fn lines_by_path(places: &[Place]) -> HashMap<&str, u32> {
 /// Returns the line of the YAML key at `path`, looked up in `places`, the keys of the file. If the key is missing, it
 /// returns the line of the nearest enclosing block.
 pub fn line_of(places: &[Place], path: &str) -> Option<u32> {
-    let mut path = path;
+    nearest_line(path, |path| places.iter().find(|place| place.path == path).map(|place| place.line))
+}
+
+/// Like [`line_of`], for a caller that looks up many keys. `line_at` returns the line of exactly the given path.
+pub fn nearest_line(mut path: &str, line_at: impl Fn(&str) -> Option<u32>) -> Option<u32> {
     loop {
-        if let Some(place) = places.iter().find(|place| place.path == path) {
-            return Some(place.line);
+        if let Some(line) = line_at(path) {
+            return Some(line);
         }
         path = path.rsplit_once(['.', '[']).map(|(above, _)| above)?;
     }

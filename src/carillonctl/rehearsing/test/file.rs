@@ -1,6 +1,10 @@
 //! Reads a test file (docs/test-a-configuration.md). Each mistake is reported with its line and key.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::Path,
+    time::Duration,
+};
 
 use crate::{
     alert::matcher::{ParseMode, valid_label_name},
@@ -11,7 +15,7 @@ use crate::{
     },
     config::{
         Config, ConfigError,
-        places::{Place, line_of, places},
+        places::{nearest_line, places},
     },
     go::{
         text::{parse_prometheus_duration, parse_time},
@@ -298,7 +302,8 @@ no_dump!(Start, Span, Alerts, Texts);
 /// A parsed test file, with the line numbers of its keys.
 pub struct ParsedFile {
     pub file: File,
-    places: Vec<Place>,
+    /// The first line of each key, by its path.
+    lines: HashMap<String, u32>,
 }
 
 impl ParsedFile {
@@ -322,7 +327,8 @@ impl ParsedFile {
 
         let places = places(text);
         if decoder.faults.is_empty() {
-            return Ok(ParsedFile { file, places });
+            let lines = places.into_iter().rev().map(|place| (place.path, place.line)).collect();
+            return Ok(ParsedFile { file, lines });
         }
         Err(explain(&ConfigError::Invalid { message: String::new(), faults: decoder.faults }, &places))
     }
@@ -331,6 +337,6 @@ impl ParsedFile {
     /// the test itself.
     pub fn note(&self, test: usize, key: &str, what: String) -> Note {
         let path = format!("tests[{test}]{}{key}", if key.is_empty() { "" } else { "." });
-        Note { line: line_of(&self.places, &path), path, what, ..Note::default() }
+        Note { line: nearest_line(&path, |path| self.lines.get(path).copied()), path, what, ..Note::default() }
     }
 }

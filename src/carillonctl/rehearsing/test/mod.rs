@@ -3,6 +3,7 @@
 mod file;
 mod judge;
 mod junit;
+mod narrow;
 mod results;
 #[cfg(test)]
 mod tests;
@@ -13,25 +14,27 @@ use std::{
     fs,
     io::{self, Read as _, Write},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use self::{
     file::{ParsedFile, Test},
     judge::{Played, judge, play},
+    narrow::Narrower,
     results::{Case, Suite, Verdict},
     timeline::Item,
 };
 use super::{effects::some_of, wording::length};
 use crate::{
-    base::encoding::any_text,
+    base::encoding,
     carillonctl::{
         args::{Output, existing_file},
         configuration::{loading, note::Note},
         context::Context,
         error::CtlError,
+        parse,
         terminal::{Paint, wrapped},
     },
-    config::Loaded,
     go::{re2, yaml},
 };
 
@@ -60,7 +63,7 @@ pub struct TestArgs {
 struct Document {
     read: ParsedFile,
     config_file: PathBuf,
-    loaded: Loaded,
+    config: Arc<Narrower>,
 }
 
 /// Runs the tests of all files, and prints the results.
@@ -158,13 +161,16 @@ fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>
     let size = fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
     let size = size.map_err(|error| error.to_string())?;
 
-    let text = any_text(&bytes);
+    let too_large =
+        || format!("a test file may have {} MiB and {DOCUMENTS_MAX} documents: split it", FILE_BYTES_MAX >> 20);
+    if size as u64 > FILE_BYTES_MAX {
+        return Err(too_large());
+    }
+
+    let text = encoding::text_of(&bytes).map_err(|error| error.to_string())?;
     let mut parts = yaml::documents(&text);
-    if size as u64 > FILE_BYTES_MAX || parts.len() > DOCUMENTS_MAX {
-        return Err(format!(
-            "a test file may have {} MiB and {DOCUMENTS_MAX} documents: split it",
-            FILE_BYTES_MAX >> 20
-        ));
+    if parts.len() > DOCUMENTS_MAX {
+        return Err(too_large());
     }
 
     if parts.is_empty() {
@@ -186,17 +192,17 @@ fn open(path: &Path, args: &TestArgs, context: &Context) -> Result<Vec<Document>
             return Err("give config_file in the test file, or --config.file".to_owned());
         };
 
-        let loaded = match documents.iter().find(|known| known.config_file == config_file) {
-            Some(known) => known.loaded.clone(),
-            None => loading::load(&config_file, context).map_err(|error| error.to_string())?,
+        let config = match documents.iter().find(|known| known.config_file == config_file) {
+            Some(known) => Arc::clone(&known.config),
+            None => Arc::new(Narrower::new(loading::load(&config_file, context).map_err(|error| error.to_string())?)),
         };
-        documents.push(Document { read, config_file, loaded });
+        documents.push(Document { read, config_file, config });
     }
     Ok(documents)
 }
 
 async fn run_document(
-    Document { read, config_file, loaded }: &Document,
+    Document { read, config_file, config }: &Document,
     file: &str,
     args: &TestArgs,
     context: &Context,
@@ -210,6 +216,8 @@ async fn run_document(
             continue;
         }
 
+        let alerts: Vec<_> = test.alerts.iter().map(|alert| parse::labels(&alert.labels)).collect();
+        let loaded = &config.for_alerts(&alerts);
         let verdict = if args.print {
             match play(test, loaded, context) {
                 Ok(played) => {
