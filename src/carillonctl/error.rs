@@ -8,7 +8,7 @@ use chrono::{FixedOffset, Offset as _, SecondsFormat, Utc};
 use super::settings::SettingsError;
 use crate::{
     alert::matcher::MatcherError,
-    base::{clock::Clock, time_zones::local_seconds},
+    base::{clock::Clock, encoding::NotText, time_zones::local_seconds},
     config::{ConfigError, server_flags::CliError},
     go::text::{DurationError, format_prometheus_duration, parse_flag_duration},
     template::TemplateError,
@@ -106,6 +106,8 @@ pub enum CtlError {
     Template(#[from] TemplateError),
     #[error("{}: {source}", path.display())]
     Read { path: PathBuf, source: io::Error },
+    #[error("{}: {source}", path.display())]
+    NoText { path: PathBuf, source: NotText },
     #[error("{}: {source}", path.display())]
     Data { path: PathBuf, source: serde_json::Error },
     #[error("cannot write: {0}")]

@@ -14,7 +14,7 @@ use crate::{
         Labels,
         matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
     },
-    base::{clock::delta, encoding::any_text},
+    base::{clock::delta, encoding::text_of},
     go::text::{parse_prometheus_duration, quote},
     template::layout,
 };
@@ -97,13 +97,13 @@ pub fn silence_duration(text: &str) -> Result<TimeDelta, CtlError> {
     if duration.is_zero() { Err(CtlError::NoDuration) } else { Ok(delta(duration)) }
 }
 
-/// Reads a text file. Invalid bytes become U+FFFD.
+/// Reads a text file.
 ///
 /// # Errors
-/// The file cannot be read.
+/// The file cannot be read, or has invalid bytes.
 pub fn file(path: &Path) -> Result<String, CtlError> {
     let bytes = std::fs::read(path).map_err(|source| CtlError::Read { path: path.to_owned(), source })?;
-    Ok(any_text(&bytes))
+    text_of(&bytes).map_err(|source| CtlError::NoText { path: path.to_owned(), source })
 }
 
 /// Builds an alert's labels from `pairs`. Labels with empty values are dropped, as the server does.

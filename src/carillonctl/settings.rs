@@ -8,7 +8,7 @@ use std::{
 };
 
 use crate::{
-    base::{encoding::any_text, files},
+    base::files,
     go::yaml::{
         Tree,
         decode::{Context, Decode as _, Decoder},
@@ -41,8 +41,8 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
 
     let mut all = BTreeMap::new();
     for path in of_user.chain(of_system) {
-        let text = match files::read_config(&path) {
-            Ok(bytes) => any_text(&bytes),
+        let text = match files::read_config_text(&path) {
+            Ok(text) => text,
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
             Err(source) => return Err(SettingsError::Read { path, source }),
         };

@@ -1,20 +1,18 @@
 //! `silence import`: posts the silences of a JSON file, several at a time.
 
-use std::{
-    fs,
-    io::{self, Read as _, Write},
-};
+use std::io::{self, Read as _, Write};
 
 use futures_util::{StreamExt as _, stream};
 use serde_json::Value;
 
 use super::update::posted;
 use crate::{
-    base::encoding::any_text,
+    base::encoding::text_of,
     carillonctl::{
         args::SilenceImportArgs,
         context::Context,
         error::{CtlError, ServerError},
+        parse,
         server::Server,
         terminal::{self, Progress},
     },
@@ -22,7 +20,7 @@ use crate::{
 
 pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let text = read_input(args)?;
-    let silences: Vec<Value> = serde_json::from_str(&any_text(&text)).map_err(CtlError::NotJson)?;
+    let silences: Vec<Value> = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
     let all = silences.len();
     let server = context.server().await?;
 
@@ -48,14 +46,14 @@ pub async fn run(args: &SilenceImportArgs, context: &Context, out: &mut dyn Writ
 }
 
 /// Reads the file to import, or standard input if no file is given.
-fn read_input(args: &SilenceImportArgs) -> Result<Vec<u8>, CtlError> {
+fn read_input(args: &SilenceImportArgs) -> Result<String, CtlError> {
     if let Some(path) = &args.file {
-        return fs::read(path).map_err(|source| CtlError::Read { path: path.clone(), source });
+        return parse::file(path);
     }
 
-    let mut text = Vec::new();
-    io::stdin().read_to_end(&mut text).map_err(|source| CtlError::Read { path: "stdin".into(), source })?;
-    Ok(text)
+    let mut bytes = Vec::new();
+    io::stdin().read_to_end(&mut bytes).map_err(|source| CtlError::Read { path: "stdin".into(), source })?;
+    text_of(&bytes).map_err(|source| CtlError::NoText { path: "stdin".into(), source })
 }
 
 /// Posts one imported `silence`, as a new one if `force` is set or the server does not know its id. Returns the id that

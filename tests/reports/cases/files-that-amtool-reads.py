@@ -24,7 +24,7 @@ text = json.dumps([{"matchers": [{"name": "a", "value": "b", "isRegex": False}],
                     "createdBy": "me", "comment": "Büro"}], ensure_ascii=False)
 pathlib.Path(file).write_bytes(text.encode("cp1252"))
 result = ctl("silence", "import", file, url=server.url)
-check(result.returncode == 0, "import with a comment in Windows-1252: " + result.stderr.strip()[:130])
+check("not valid UTF-8 in line 1" in result.stderr, "import in Windows-1252, which amtool misreads, is refused: " + result.stderr.strip()[:130])
 pathlib.Path(file).write_bytes(text.encode("utf-8-sig"))
 result = ctl("silence", "import", file, url=server.url)
 check(result.returncode == 0 or any(word in result.stderr.lower() for word in ("feff", "byte order mark", "bom")),
