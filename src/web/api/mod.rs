@@ -372,7 +372,7 @@ fn silence_id(escaped: &str) -> Result<String, Fault> {
 fn not_allowed(method: &Method, allowed: &[Method]) -> Answer {
     let allowed = allowed.iter().map(Method::as_str).collect::<Vec<_>>().join(",");
     let mut answer = Fault::new(405, format!("method {method} is not allowed, but [{allowed}] are")).answer();
-    if let Ok(value) = HeaderValue::from_str(&allowed) {
+    if let Ok(value) = HeaderValue::from_bytes(allowed.as_bytes()) {
         answer.headers_mut().insert(header::ALLOW, value);
     }
     answer

@@ -112,7 +112,7 @@ mod tests {
 
     fn headers(name: &str, password: &str) -> HeaderMap {
         let value = format!("Basic {}", BASE64_STANDARD.encode(format!("{name}:{password}")));
-        HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_str(&value).unwrap())])
+        HeaderMap::from_iter([(header::AUTHORIZATION, HeaderValue::from_bytes(value.as_bytes()).unwrap())])
     }
 
     #[tokio::test]

@@ -33,5 +33,5 @@ pub(super) fn add_configured(headers: &mut HeaderMap, configured: &[(HeaderName,
 
 fn without_frames(policy: &HeaderValue) -> Option<HeaderValue> {
     let others: Vec<&str> = policy.to_str().ok()?.split(';').filter(|directive| !directive.contains(FRAMES)).collect();
-    others.join(";").parse().ok()
+    HeaderValue::from_bytes(others.join(";").as_bytes()).ok()
 }

@@ -250,7 +250,7 @@ async fn the_web_configuration_file_sets_passwords_and_headers() {
 
     let mut asked = request("GET", "/metrics");
     let credentials = format!("Basic {}", BASE64_STANDARD.encode("ann:secret"));
-    asked.headers_mut().insert(header::AUTHORIZATION, HeaderValue::from_str(&credentials).unwrap());
+    asked.headers_mut().insert(header::AUTHORIZATION, HeaderValue::from_bytes(credentials.as_bytes()).unwrap());
     assert_eq!(service.answer(asked).await.status(), 200);
 
     fs::write(dir.path().join("web.yml"), format!("basic_auth_users: {{ann: {hash}}}\nprobes_need_login: true"))

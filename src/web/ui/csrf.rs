@@ -141,7 +141,7 @@ mod tests {
     fn a_secret_is_read_back_from_its_cookie() {
         let secret = Secret::new(&Random::seeded(2));
         let cookie = secret.cookie(false);
-        let value = HeaderValue::from_str(cookie.split(';').next().unwrap()).unwrap();
+        let value = HeaderValue::from_bytes(cookie.split(';').next().unwrap().as_bytes()).unwrap();
         assert_eq!(Secret::of(&HeaderMap::from_iter([(header::COOKIE, value)])), Some(secret));
         assert_eq!(Secret::of(&headers(&[("cookie", "carillon_csrf=zz")])), None);
     }

@@ -207,7 +207,8 @@ impl Ui {
         };
 
         if known.is_none()
-            && let Ok(value) = HeaderValue::from_str(&secret.cookie(parts.extensions.get::<OverTls>().is_some()))
+            && let Ok(value) =
+                HeaderValue::from_bytes(secret.cookie(parts.extensions.get::<OverTls>().is_some()).as_bytes())
         {
             answer.headers_mut().append(header::SET_COOKIE, value);
         }

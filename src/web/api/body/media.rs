@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn headers(name: http::HeaderName, value: &str) -> HeaderMap {
-        HeaderMap::from_iter([(name, HeaderValue::from_str(value).unwrap())])
+        HeaderMap::from_iter([(name, HeaderValue::from_bytes(value.as_bytes()).unwrap())])
     }
 
     fn content_type(value: &str) -> Result<(), String> {

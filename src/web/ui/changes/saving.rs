@@ -75,7 +75,7 @@ pub fn next_window(silences: &Silences, window: &Silence) -> Option<SilenceId> {
 pub fn remember_author(request: &PageRequest, author: &str, answer: &mut Answer) {
     let cookie = format!("{AUTHOR_COOKIE}={}; Path=/; Max-Age=31536000; HttpOnly; SameSite=Lax", escaped(author));
     if request.user.name.is_none()
-        && let Ok(value) = HeaderValue::from_str(&cookie)
+        && let Ok(value) = HeaderValue::from_bytes(cookie.as_bytes())
     {
         answer.headers_mut().append(header::SET_COOKIE, value);
     }

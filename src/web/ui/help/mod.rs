@@ -43,7 +43,7 @@ fn chosen(request: &PageRequest, zone: &str) -> Answer {
 
     let age = if zone.is_empty() { 0 } else { 31_536_000 };
     let cookie = format!("{CHOSEN_ZONE_COOKIE}={}; Path=/; Max-Age={age}; SameSite=Lax", escaped(zone));
-    if let Ok(value) = HeaderValue::from_str(&cookie) {
+    if let Ok(value) = HeaderValue::from_bytes(cookie.as_bytes()) {
         answer.headers_mut().append(header::SET_COOKIE, value);
     }
     answer
