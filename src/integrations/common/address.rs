@@ -13,6 +13,8 @@ pub use crate::go::url::escape_segment;
 /// The minimum length at which a URL's path segment or query value is treated as a secret token, and redacted from
 /// errors. Shorter ones are assumed to be ordinary words.
 const TOKEN_BYTES_MIN: usize = 16;
+/// The minimum length at which the last segment of a secret URL's path is treated as a token, if it has a digit.
+const LAST_SEGMENT_BYTES_MIN: usize = 8;
 
 /// Inserts `path`, which must be escaped already, between the path and the query of the URL `base`. Repeated slashes
 /// are collapsed.
@@ -51,8 +53,8 @@ pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// Returns the strings that must be redacted from errors to keep `url` secret: its [`tokens`], and its whole path and
-/// each value of its query, however short they are.
+/// Returns the strings that must be redacted from errors to keep `url` secret: its [`tokens`], its whole path, a last
+/// segment that looks like a short token, and each value of its query but `true` and `false`.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
     let (_, rest) = authority_and_rest(url);
@@ -62,15 +64,26 @@ pub fn secrets(url: &str) -> Vec<String> {
     let (path, query) = sent.split_once('?').unwrap_or((&sent, ""));
     let values = query.split('&').map(|parameter| parameter.split_once('=').map_or(parameter, |(_, value)| value));
 
+    let last_segment = path.trim_end_matches('/').rsplit('/').next().filter(|segment| is_short_token(segment));
+
     let mut secrets = tokens(url);
-    for part in values.chain([path]).filter(|part| !part.is_empty()) {
+    for part in values.chain([path]).chain(last_segment) {
         secrets.push(part.to_owned());
         secrets.push(percent_decode_str(part).decode_utf8_lossy().into_owned());
     }
 
     // A server that reads the query as a form turns `+` into a space.
     secrets.extend(form_urlencoded::parse(query.as_bytes()).map(|(_, value)| value.into_owned()));
+
+    // Nearly every answer in JSON has one of these words.
+    secrets.retain(|secret| !["", "true", "false"].contains(&secret.as_str()));
     secrets
+}
+
+fn is_short_token(segment: &str) -> bool {
+    // The digits of an escape such as `%20` do not make a word a token.
+    let decoded: Vec<u8> = percent_decode_str(segment).collect();
+    decoded.len() >= LAST_SEGMENT_BYTES_MIN && decoded.iter().any(u8::is_ascii_digit)
 }
 
 /// Returns the strings to redact from errors even if `url` is no secret: the whole URL, a long path with the query, its
@@ -160,5 +173,26 @@ mod tests {
             assert!(found.iter().any(|text| text == secret), "{secret}");
         }
         assert!(!found.iter().any(|text| text == "hooks" || text == "h"));
+    }
+
+    #[test]
+    fn a_last_segment_is_a_secret_if_it_has_eight_bytes_and_a_digit() {
+        for (rest, part, is_secret) in [
+            ("/team/k7QxmZpw", "k7QxmZpw", true),
+            ("/team/k7QxmZpw/?a=b#c", "k7QxmZpw", true),
+            ("/team/k7QxmZp", "k7QxmZp", false),
+            ("/team/messages", "messages", false),
+            ("/team/our alerts", "our alerts", false),
+            ("/k7QxmZpw/team", "k7QxmZpw", false),
+        ] {
+            assert_eq!(secrets(&format!("https://h{rest}")).contains(&part.to_owned()), is_secret, "{rest}");
+        }
+    }
+
+    #[test]
+    fn true_and_false_are_the_only_query_values_that_are_no_secrets() {
+        let found = secrets("https://h/?a=true&b=false&c=word&d=truest");
+        let is_secret = |value: &str| found.contains(&value.to_owned());
+        assert_eq!(["true", "false", "word", "truest"].map(is_secret), [false, false, true, true]);
     }
 }
