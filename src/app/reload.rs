@@ -158,7 +158,7 @@ impl Planner {
             return false;
         }
 
-        loaded.config.tracing.as_ref().is_none_or(|config| otlp::is_usable(config, &self.client_options()))
+        loaded.config.tracing.as_ref().is_none_or(|config| otlp::check(config, &self.client_options()).is_ok())
     }
 
     /// Turns the configuration `loaded` into the dispatcher's input: builds its templates, integrations and inhibitor,

@@ -189,7 +189,9 @@ impl Answer {
         let mut response = http::Response::new(Full::new(Bytes::from(self.body)));
         *response.status_mut() = StatusCode::from_u16(self.status).unwrap();
         for (name, value) in self.headers {
-            response.headers_mut().insert(HeaderName::from_static(name), HeaderValue::from_str(&value).unwrap());
+            response
+                .headers_mut()
+                .insert(HeaderName::from_static(name), HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         response
     }

@@ -1,6 +1,6 @@
-//! Files work as Windows saves them: with a byte order mark, or in UTF-16.
+//! Files work as Windows saves them: with a byte order mark, or in UTF-16. Other encodings are refused.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use serde_json::json;
 
@@ -14,6 +14,57 @@ fn marked(text: &str) -> Vec<u8> {
 
 fn utf16(text: &str) -> Vec<u8> {
     format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
+}
+
+fn windows_1252(text: &str) -> Vec<u8> {
+    text.chars().map(|c| u8::try_from(c).unwrap()).collect()
+}
+
+/// Runs `carillonctl` in `dir`, which is also its home, with the file `input` there as standard input. Returns all its
+/// output, and whether it succeeded.
+fn ctl(dir: &Path, line: &str, input: &str) -> (String, bool) {
+    let output = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+        .args(line.split(' '))
+        .current_dir(dir)
+        .env_clear()
+        .env("HOME", dir)
+        .stdin(fs::File::open(dir.join(input)).unwrap())
+        .output()
+        .unwrap();
+    (String::from_utf8([output.stdout, output.stderr].concat()).unwrap(), output.status.success())
+}
+
+#[test]
+fn carillonctl_reads_each_file_as_windows_saves_it_or_refuses_it_with_the_line() {
+    let config = "route: {receiver: r, routes: [{matchers: ['site=\"München\"'], receiver: m}]}\n\
+                  receivers: [{name: r}, {name: m}]";
+    let dir = dir_with(config);
+    fs::create_dir_all(dir.path().join(".config/amtool")).unwrap();
+    let server = Server::start(dir.path(), &[]);
+    let at_server = |line: &str| format!("--alertmanager.url=http://{} {line}", server.address);
+
+    let silences = r#"[{"createdBy": "a", "comment": "b", "startsAt": "2020-01-01T00:00:00Z",
+        "endsAt": "2090-01-01T00:00:00Z", "matchers": [{"name": "site", "value": "München", "isRegex": false}]}]"#;
+    let tests =
+        "config_file: alertmanager.yml\ntests: [{alerts: [{labels: {site: München}, expected_receivers: [m]}]}]";
+    for (name, text, line) in [
+        ("file", silences, at_server("silence import file")),
+        ("file", silences, at_server("silence import")),
+        ("file", tests, "test file".to_owned()),
+        ("file", "[\n{\"site\": \"München\"}]", "diff --alerts=file alertmanager.yml alertmanager.yml".to_owned()),
+        (".config/amtool/config.yml", "comment_required: false\nauthor: Jürgen", at_server("silence add site=München")),
+    ] {
+        let text = text.replace('\n', "\r\n");
+        for (bytes, is_read) in [(marked(&text), true), (utf16(&text), true), (windows_1252(&text), false)] {
+            fs::write(dir.path().join(name), bytes).unwrap();
+            let (output, passes) = ctl(dir.path(), &line, name);
+            assert_eq!((passes, output.contains("not valid UTF-8 in line 2")), (is_read, !is_read), "{line}: {output}");
+        }
+    }
+
+    let stored = server.get("/api/v2/silences");
+    let sites: Vec<_> = stored.as_array().unwrap().iter().map(|silence| &silence["matchers"][0]["value"]).collect();
+    assert_eq!(sites, ["München"; 6]);
 }
 
 #[test]
@@ -56,6 +107,10 @@ fn a_template_is_read_in_utf16_and_with_an_invalid_byte() {
     server.post_alerts(&json!([{"labels": {"alertname": "Down"}}]));
     let text = hook.wait("a notification", |received| Some(received.first()?.json["text"].clone()));
     assert_eq!(text, "Größe B\u{fffd}ro");
+
+    let (output, passes) = ctl(dir.path(), "check-config --strict alertmanager.yml", "alertmanager.yml");
+    let note = "alertmanager.yml:1: templates[0]: b.tmpl is not valid UTF-8 in line 1";
+    assert!(passes && output.contains(note) && !output.contains("a.tmpl"), "{output}");
 }
 
 /// The value is the first six bytes of the file's MD5, little-endian.

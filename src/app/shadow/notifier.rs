@@ -39,7 +39,7 @@ struct Dropping {
 pub fn dropping(notes: Arc<Notes>) -> Notifiers {
     Arc::new(move |receiver, config, context| {
         let dropping = Dropping { config: config.clone(), context: context.clone(), notes: Arc::clone(&notes) };
-        // A failure is only logged, because certificates may exist only on the real server.
+        // A failure is only logged, because the shadow can count notifications without building them.
         if let Err(error) = dropping.build(&DryRun::offline()) {
             tracing::warn!(component = "shadow", receiver, integration = config.kind, err = %error, "its notifications are counted, but their messages are not built");
         }

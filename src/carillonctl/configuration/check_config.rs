@@ -18,7 +18,7 @@ use super::{
     lint::{self, Cluster, unknown_ports},
     loading,
     note::{Kind, Note},
-    own_functions, template_check,
+    own_functions, payload_quotes, template_check, unusable,
 };
 use crate::{
     carillonctl::{
@@ -31,7 +31,6 @@ use crate::{
         self, Config, Loaded,
         places::{self, Place, lines_by_path},
     },
-    net::otlp,
     template::Templates,
 };
 
@@ -159,13 +158,16 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
             return Checked { errors, warnings: unread, ..checked }.refused(error.to_string());
         }
     };
-    if let Some(Err(error)) = loaded.config.tracing.as_ref().map(otlp::check) {
-        return checked.refused(loaded.expansion.hide(&error.to_string()));
-    }
 
     let unmatched = loading::find_templates(&mut loaded, &places, context);
     let templates = Templates::load(&loaded.config.templates);
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
+
+    let errors = templates.iter().flat_map(|templates| unusable::settings(&loaded, templates, clock, &places));
+    let errors: Vec<Note> = errors.collect();
+    if let Some(why) = errors.first().map(|first| first.what.clone()) {
+        return Checked { errors, warnings: unread, ..checked }.refused(why);
+    }
 
     let cluster = Cluster { nodes: args.nodes, peer_timeout: args.peer_timeout };
     let mut found: Vec<Note> = loader_warnings(&loaded).collect();
@@ -175,8 +177,10 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     found.extend(ports());
     found.extend(unread);
     found.extend(unmatched);
+    found.extend(template_check::misread_files(&loaded.config, &places));
     if let Ok(templates) = &templates {
         found.extend(template_check::failing_templates(&loaded.config, templates, clock, &places).await);
+        found.extend(payload_quotes::notes(&loaded.config, templates, clock, &places));
     }
 
     found.retain(|note| !is_ignored(note, args));

@@ -10,6 +10,8 @@ pub(super) mod migrate;
 pub(super) mod note;
 pub(super) mod own_functions;
 pub(super) mod pagers;
+mod payload_quotes;
 pub(super) mod routes;
 pub(super) mod template;
 pub(super) mod template_check;
+mod unusable;

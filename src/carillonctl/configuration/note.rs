@@ -55,6 +55,10 @@ pub enum Kind {
     UngroupedPager,
     /// No error with `--strict`: the root must name a receiver, even if its children are meant to take all alerts.
     BypassedReceiver,
+    /// No error with `--strict`: the payload works as long as no alert has a quotation mark.
+    Payload,
+    /// No error with `--strict`: the template works, and only loses some characters.
+    Encoding,
 }
 
 impl Kind {
@@ -67,6 +71,8 @@ impl Kind {
                 | Kind::UnwatchedPager
                 | Kind::UngroupedPager
                 | Kind::BypassedReceiver
+                | Kind::Payload
+                | Kind::Encoding
         )
     }
 

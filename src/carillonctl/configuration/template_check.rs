@@ -1,8 +1,9 @@
 //! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds
-//! failing templates. Nothing is sent.
+//! failing templates. Nothing is sent. Also finds template files in a wrong encoding.
 
 use std::{
     collections::HashMap,
+    slice,
     sync::{Arc, LazyLock},
     time::Duration,
 };
@@ -10,7 +11,7 @@ use std::{
 use super::note::{Kind, Note};
 use crate::{
     alert::Labels,
-    base::{clock::Clock, random::Random},
+    base::{clock::Clock, encoding, files, random::Random},
     config::{
         Config, Route,
         places::{Place, lines_by_path},
@@ -63,6 +64,28 @@ pub async fn failing_templates(
     notes
 }
 
+/// Returns one note for each template file with bytes that are no UTF-8. Such a file is loaded, as in Alertmanager.
+pub fn misread_files(config: &Config, places: &[Place]) -> Vec<Note> {
+    let lines = LazyLock::new(|| lines_by_path(places));
+    let mut notes = Vec::new();
+    for (index, pattern) in config.templates.iter().enumerate() {
+        for file in Templates::files(slice::from_ref(pattern)) {
+            // Loading the templates reports a file that cannot be read.
+            let Err(error) = encoding::text_of(&files::read_config(&file).unwrap_or_default()) else { continue };
+
+            let path = format!("templates[{index}]");
+            notes.push(Note {
+                kind: Some(Kind::Encoding),
+                line: lines.get(&*path).copied(),
+                path,
+                what: format!("{} is {error}", file.display()),
+                allowed: "save it as UTF-8, or messages show \u{fffd} for such characters".to_owned(),
+            });
+        }
+    }
+    notes
+}
+
 async fn fault(
     config: &IntegrationConfig,
     receiver: &str,
@@ -73,7 +96,7 @@ async fn fault(
 ) -> Option<String> {
     let random = Random::seeded(0);
     let dry_run = Some(DryRun::offline());
-    // An error here is not reported, since it is no template error: certificates may exist only on the server.
+    // An error here is no template error, and `unusable` reports it.
     let notifier =
         trial::integration(config, templates, (clock, &random), Pacers::default(), String::new(), dry_run).ok()?;
 

@@ -51,7 +51,7 @@ impl<'l> Renderer<'l> {
     /// Returns why the message for the simulated notification `sent` cannot be built as configured, or `None` if it
     /// can.
     pub async fn failure(&self, sent: &Sent) -> Option<String> {
-        // A failure to create the integration is not reported, since certificates may exist only on the server.
+        // A failure to create the integration is no fault of the message, and `check-config` reports it.
         let notifier = self.notifier(sent).ok()?;
         self.dry_run(notifier, sent).await.map_or_else(Some, |rendered| rendered.fault)
     }

@@ -57,7 +57,7 @@ impl Channel {
     ) -> Result<Self, HttpConfigError> {
         let scheme = if encrypted { "https" } else { "http" };
         let target = Target::parse(&format!("{scheme}://{authority}"));
-        let user_agent = http::HeaderValue::from_str(&options.user_agent);
+        let user_agent = http::HeaderValue::from_bytes(options.user_agent.as_bytes());
 
         Ok(Channel {
             target: target.map_err(|failure| HttpConfigError::Address(failure.text))?,
@@ -65,9 +65,9 @@ impl Channel {
             connector: Connector {
                 dialer: Dialer::new(options.clock.clone()),
                 dials: Dials::new(&options.dials, "tracing"),
-                user_agent: user_agent.map_err(|_| HttpConfigError::HeaderName(USER_AGENT.to_string()))?,
+                user_agent: user_agent.map_err(|_| HttpConfigError::HeaderValue(USER_AGENT.to_string()))?,
                 tunnel_headers: Vec::new(),
-                tls: TlsSetup::new(tls, true)?,
+                tls: TlsSetup::of_client(tls, true, options)?,
             },
             open: Mutex::default(),
         })

@@ -8,7 +8,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use http::{HeaderName, HeaderValue};
+use http::HeaderName;
 
 use super::{Request, auth::is_sensitive};
 
@@ -29,8 +29,8 @@ impl DryRun {
     /// as a URL and as a token.
     pub const STAND_IN: &str = "https://secret.invalid/from-a-file";
 
-    /// Creates a dry run that reads no secret files and looks up no credentials. It is for a machine that may lack the
-    /// real server's secrets.
+    /// Creates a dry run that reads no secret or certificate files and looks up no credentials. It is for a machine
+    /// that may lack the real server's secrets.
     #[must_use]
     pub fn offline() -> Self {
         DryRun { is_offline: true, ..DryRun::default() }
@@ -59,7 +59,7 @@ pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
     let mut text = format!("{} {}\n", request.method, request.url);
     for (name, value) in &request.headers {
         let hidden = is_sensitive(name) || value.is_sensitive();
-        let value = if hidden { HIDDEN } else { HeaderValue::to_str(value).unwrap_or(HIDDEN) };
+        let value = if hidden { HIDDEN.into() } else { String::from_utf8_lossy(value.as_bytes()) };
         text += &format!("{name}: {value}\n");
     }
     for name in added {

@@ -16,6 +16,8 @@ pub enum HttpConfigError {
     Proxy(String),
     #[error("invalid header name {0:?}")]
     HeaderName(String),
+    #[error("the value of the header {0:?} has a line break or another control character")]
+    HeaderValue(String),
     #[error("invalid address: {0}")]
     Address(String),
     #[error("{0}")]

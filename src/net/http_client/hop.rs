@@ -73,7 +73,7 @@ impl Hop {
         if http2 {
             headers.remove(HOST);
         } else if !headers.contains_key(HOST) {
-            let host = HeaderValue::from_str(&target.authority);
+            let host = HeaderValue::from_bytes(target.authority.as_bytes());
             headers.insert(HOST, host.map_err(|_| Failure::new(ErrorKind::Url, "invalid URL host"))?);
         }
         if let Some(value) = proxied.and_then(|proxy| proxy.authorization.as_ref()) {

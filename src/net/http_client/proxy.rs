@@ -105,7 +105,8 @@ impl ProxyServer {
 
 /// Returns the header value for basic authentication as `user`, marked as sensitive.
 pub(super) fn basic(user: &str, password: &str) -> Option<HeaderValue> {
-    let mut value = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(format!("{user}:{password}")))).ok()?;
+    let mut value =
+        HeaderValue::from_bytes(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))).as_bytes()).ok()?;
     value.set_sensitive(true);
     Some(value)
 }

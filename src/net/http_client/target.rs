@@ -197,7 +197,7 @@ mod tests {
         fn whatever_is_accepted_can_be_sent(scheme in "https?", rest: String) {
             if let Ok(target) = Target::parse(&format!("{scheme}://{rest}")) {
                 prop_assert!(http::uri::PathAndQuery::try_from(target.path_and_query.as_str()).is_ok());
-                prop_assert!(http::HeaderValue::from_str(&target.authority).is_ok());
+                prop_assert!(http::HeaderValue::from_bytes(target.authority.as_bytes()).is_ok());
                 prop_assert!(target.path_and_query.starts_with('/'));
             }
         }

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 use super::{
+    ClientOptions, DryRun,
     error::{ErrorKind, Failure, HttpConfigError},
     secret::{read_key, read_pem},
 };
@@ -91,8 +92,31 @@ impl fmt::Debug for TlsSetup {
 
 impl TlsSetup {
     /// Prepares TLS for one HTTP client. It reads and checks the certificates and key that `settings` names, so that a
-    /// bad one is reported at once.
-    pub(super) fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
+    /// bad one is reported at once. An offline dry run checks only the inline ones.
+    pub(super) fn of_client(
+        settings: &TlsConfig,
+        http2: bool,
+        options: &ClientOptions,
+    ) -> Result<Arc<Self>, HttpConfigError> {
+        if !options.dry_run.as_ref().is_some_and(DryRun::is_offline) {
+            return Self::new(settings, http2);
+        }
+
+        let mut inline = settings.clone();
+        inline.ca.take_if(|ca| matches!(ca, TextSource::File(_)));
+        inline.cert.take_if(|cert| matches!(cert, TextSource::File(_)));
+        inline.key.take_if(|key| matches!(key, SecretSource::File(_)));
+
+        let half_of_pair = match (&inline.cert, &inline.key) {
+            (Some(TextSource::Inline(cert)), None) => Identity::check_chain(cert.as_bytes()),
+            (None, Some(SecretSource::Inline(key))) => Identity::check_private_key(key.0.as_bytes()),
+            _ => Ok(()),
+        };
+        half_of_pair.map_err(|why| tls_error(format!("unable to use specified client cert & key: tls: {why}")))?;
+        Self::new(&inline, http2)
+    }
+
+    fn new(settings: &TlsConfig, http2: bool) -> Result<Arc<Self>, HttpConfigError> {
         let server_name = match settings.server_name.as_str() {
             "" => None,
             name => Some(ServerName::new(name).ok_or_else(|| tls_error(format!("invalid server_name {name:?}")))?),

@@ -23,7 +23,7 @@ use self::{
     exporter::{Exporter, LossWarnings, Running},
 };
 pub use self::{
-    collector::{SetupError, check},
+    collector::SetupError,
     config::{TracingClient, TracingConfig},
 };
 use crate::{
@@ -190,10 +190,12 @@ impl TraceExport {
     }
 }
 
-/// Returns whether [`TraceExport::apply`] would accept `config`, given the current contents of its files.
-#[must_use]
-pub fn is_usable(config: &TracingConfig, options: &ClientOptions) -> bool {
-    Collector::new(config, options).is_ok()
+/// Checks whether [`TraceExport::apply`] would accept `config`, given the current contents of its files.
+///
+/// # Errors
+/// The endpoint, headers or TLS settings are unusable.
+pub fn check(config: &TracingConfig, options: &ClientOptions) -> Result<(), SetupError> {
+    Collector::new(config, options).map(drop)
 }
 
 fn resource(service: Service<'_>) -> Resource {

@@ -37,18 +37,29 @@ impl Identity {
     /// A block is missing or unusable, or the key does not match the certificate. The message contains nothing of the
     /// key.
     pub fn from_pem(certificate: &[u8], key: &[u8]) -> Result<Self, String> {
-        let chain: Result<Vec<X509>, _> =
-            blocks::<CertificateDer<'_>>(certificate).map(|der| X509::from_der(&der)).collect();
-        let mut chain = chain.map_err(|_| "malformed certificate")?.into_iter();
-        let certificate = chain.next().ok_or("failed to find any PEM data in certificate input")?;
-
-        let key = private_key(key)?;
-        check_key(&key).map_err(|why| format!("the private key {why}"))?;
+        let (certificate, chain) = certificate_and_chain(certificate)?;
+        let key = supported_key(key)?;
         if !certificate.public_key().is_ok_and(|public| public.public_eq(&key)) {
             return Err("private key does not match public key".to_owned());
         }
 
-        Ok(Identity { certificate, chain: chain.collect(), key })
+        Ok(Identity { certificate, chain, key })
+    }
+
+    /// Checks the certificates of [`Identity::from_pem`] without their key.
+    ///
+    /// # Errors
+    /// A certificate is missing or unusable.
+    pub fn check_chain(pem: &[u8]) -> Result<(), String> {
+        certificate_and_chain(pem).map(drop)
+    }
+
+    /// Checks the key of [`Identity::from_pem`] without its certificate.
+    ///
+    /// # Errors
+    /// The key is missing or unusable.
+    pub fn check_private_key(pem: &[u8]) -> Result<(), String> {
+        supported_key(pem).map(drop)
     }
 
     pub(super) fn present(&self, ssl: &mut SslRef) -> Result<(), ErrorStack> {
@@ -59,6 +70,19 @@ impl Identity {
         }
         Ok(())
     }
+}
+
+fn certificate_and_chain(pem: &[u8]) -> Result<(X509, Vec<X509>), String> {
+    let all: Result<Vec<X509>, _> = blocks::<CertificateDer<'_>>(pem).map(|der| X509::from_der(&der)).collect();
+    let mut all = all.map_err(|_| "malformed certificate")?.into_iter();
+    let certificate = all.next().ok_or("failed to find any PEM data in certificate input")?;
+    Ok((certificate, all.collect()))
+}
+
+fn supported_key(pem: &[u8]) -> Result<PKey<Private>, String> {
+    let key = private_key(pem)?;
+    check_key(&key).map_err(|why| format!("the private key {why}"))?;
+    Ok(key)
 }
 
 /// Reads the first private key in `pem`. OpenSSL's own PEM reader is avoided, because it would ask the terminal for the

@@ -65,10 +65,10 @@ impl Context {
         }
 
         let text = format!("00-{}-{}-0{}", hex::encode(self.trace), hex::encode(self.span), u8::from(self.sampled));
-        if let Ok(value) = HeaderValue::try_from(text) {
+        if let Ok(value) = HeaderValue::from_bytes(text.as_bytes()) {
             headers.insert(TRACEPARENT, value);
         }
-        if let Some(value) = self.state.as_deref().and_then(|state| HeaderValue::from_str(state).ok()) {
+        if let Some(value) = self.state.as_deref().and_then(|state| HeaderValue::from_bytes(state.as_bytes()).ok()) {
             headers.insert(TRACESTATE, value);
         }
     }
@@ -117,7 +117,7 @@ mod tests {
     fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
         let mut headers = HeaderMap::new();
         for (name, value) in pairs {
-            headers.append(HeaderName::from_static(name), HeaderValue::from_str(value).unwrap());
+            headers.append(HeaderName::from_static(name), HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         headers
     }

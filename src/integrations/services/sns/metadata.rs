@@ -45,7 +45,7 @@ impl Provider<'_> {
 
         let mut headers = HeaderMap::new();
         if let Some(token) = token {
-            let mut value = HeaderValue::from_str(token.trim())
+            let mut value = HeaderValue::from_bytes(token.trim().as_bytes())
                 .map_err(|_| unavailable("the container authorization token is no header value"))?;
             value.set_sensitive(true);
             headers.insert(AUTHORIZATION, value);

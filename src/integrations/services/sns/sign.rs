@@ -56,7 +56,7 @@ impl Endpoint {
     pub fn post_signed(&self, form: String, scope: Scope<'_>, credentials: &Credentials, now: Time) -> Option<Request> {
         let mut request = self.post(form);
         let moment = now.format("%Y%m%dT%H%M%SZ").to_string();
-        request.headers.insert(DATE, HeaderValue::from_str(&moment).ok()?);
+        request.headers.insert(DATE, HeaderValue::from_bytes(moment.as_bytes()).ok()?);
         if !credentials.session_token.is_empty() {
             request.headers.insert(SECURITY_TOKEN, secret_value(&credentials.session_token)?);
         }
@@ -104,7 +104,7 @@ impl Endpoint {
 }
 
 fn secret_value(text: &str) -> Option<HeaderValue> {
-    let mut value = HeaderValue::from_str(text).ok()?;
+    let mut value = HeaderValue::from_bytes(text.as_bytes()).ok()?;
     value.set_sensitive(true);
     Some(value)
 }

@@ -101,7 +101,9 @@ impl Answer {
         let mut response = http::Response::new(body);
         *response.status_mut() = http::StatusCode::from_u16(self.status).unwrap();
         for (name, value) in self.headers {
-            response.headers_mut().append(HeaderName::from_static(name), HeaderValue::from_str(&value).unwrap());
+            response
+                .headers_mut()
+                .append(HeaderName::from_static(name), HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         response
     }
