@@ -4,7 +4,7 @@ use std::{
     fs::{self, Permissions},
     io::{BufReader, Write as _},
     net::TcpListener,
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     process::Command,
     thread,
@@ -33,7 +33,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
-fn others_cannot_read_new_or_old_files_of_the_storage_path() {
+fn others_cannot_read_new_files_or_old_ones_with_alerts_and_foreign_files_keep_their_modes() {
     let hook = Hook::start();
     let dir = dir_with(&webhook(&hook.url()));
     let data = dir.path().join("data");
@@ -46,36 +46,65 @@ fn others_cannot_read_new_or_old_files_of_the_storage_path() {
     let own = below(&data);
     assert!(own.len() >= 7 && own.iter().all(|path| mode(path) & 0o007 == 0), "{own:?}");
 
-    let events = data.join("carillon.events.jsonl");
-    fs::write(&events, "").unwrap();
-    for path in own.iter().chain([&events, &data]) {
+    let foreign = ["carillon.events.jsonl", "source/index.html", "../elsewhere"].map(|name| data.join(name));
+    let folders = [data.clone(), data.join("source")];
+    fs::create_dir(&folders[1]).unwrap();
+    for path in &foreign {
+        fs::write(path, "").unwrap();
+    }
+    for link in ["source/link", "firings"] {
+        symlink(&foreign[2], data.join(link)).unwrap();
+    }
+    for path in own.iter().chain(&foreign).chain(&folders) {
         fs::set_permissions(path, Permissions::from_mode(0o775)).unwrap();
     }
 
     let _server = Server::start(dir.path(), &flags);
-    for path in &own {
-        assert_eq!(mode(path) & 0o047, 0o040, "{path:?}");
+    for name in ["carillon.journal", "carillon.redb", "decisions"] {
+        assert_eq!(mode(&data.join(name)), 0o770, "{name}");
     }
-    assert_eq!((mode(&events), mode(&data)), (0o775, 0o775));
+    for path in foreign.iter().chain(&folders) {
+        assert_eq!(mode(path), 0o775, "{path:?}");
+    }
 }
 
-#[test]
-fn a_short_token_that_the_receiver_quotes_is_hidden() {
+/// Returns the recorded decisions of a server whose webhook at `path` answers 404 with `body`. `keys` are further keys
+/// of the webhook.
+fn decisions_after_refusal(path: &str, keys: &str, body: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let dir = dir_with(&webhook(&format!("http://{}/in/k7Qx?t=w9Zp", listener.local_addr().unwrap())));
+    let config = webhook(&format!("http://{}{path}", listener.local_addr().unwrap()));
+    let dir = dir_with(&config.replace("{url:", &format!("{{{keys} url:")));
     thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         read_request(&mut BufReader::new(&stream)).unwrap();
-        let body = "Cannot POST /in/k7Qx, and w9Zp is unknown";
         write!(stream, "HTTP/1.1 404 Not Found\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
     });
 
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&json!([{"labels": {"alertname": "Down"}}]));
-    let decisions = wait_for("the attempt is recorded", Duration::from_secs(30), || {
-        Some(server.get("/api/v2/carillon/decisions?since=1h").to_string()).filter(|text| text.contains("Cannot POST"))
-    });
-    assert!(decisions.contains("Cannot POST <redacted>, and <redacted> is unknown"), "{decisions}");
+    wait_for("the attempt is recorded", Duration::from_secs(30), || {
+        Some(server.get("/api/v2/carillon/decisions?since=1h").to_string()).filter(|text| text.contains("code 404"))
+    })
+}
+
+#[test]
+fn a_short_token_that_the_receiver_quotes_is_hidden() {
+    for (path, body, shown) in [
+        ("/in/k7Qx?t=w9Zp", "Cannot POST /in/k7Qx, and w9Zp is unknown", "Cannot POST <redacted>, and <redacted> is"),
+        ("/in/k7Qx2mZp9w?success=true", "token k7Qx2mZp9w, expired: true", "token <redacted>, expired: true"),
+    ] {
+        let decisions = decisions_after_refusal(path, "", body.to_owned());
+        assert!(decisions.contains(shown), "{decisions}");
+    }
+}
+
+#[test]
+fn a_secret_header_with_an_accent_is_hidden_whether_the_receiver_reads_it_as_utf8_or_latin1() {
+    let keys = "http_config: {http_headers: {Title: {values: [Störung]}, X-Key: {secrets: [zq7-größe]}}},";
+    let latin1: String = "zq7-größe".bytes().map(char::from).collect();
+
+    let decisions = decisions_after_refusal("/", keys, format!("Störung: neither zq7-größe nor {latin1}"));
+    assert!(decisions.contains("Störung: neither <redacted> nor <redacted>"), "{decisions}");
 }
 
 #[test]
