@@ -152,7 +152,7 @@ impl Maintenance {
         }));
 
         let worker = Arc::clone(janitor);
-        tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot()));
+        tasks.spawn(every(options.maintenance_interval, move || Arc::clone(&worker).snapshot_and_shrink()));
 
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.dispatch_maintenance_interval, move || {
@@ -297,6 +297,13 @@ impl Janitor {
         self.alerts.snapshot().iter().map(|entry| AlertHash::of(entry.labels())).collect()
     }
 
+    /// Writes the snapshots, and has the database compacted. A stop leaves out the latter: it wakes the writer, which
+    /// would notice a backup in the database's place so early that the last flush overwrites it.
+    async fn snapshot_and_shrink(self: Arc<Self>) {
+        Arc::clone(&self).snapshot().await;
+        self.intake.persister.shrink();
+    }
+
     /// Garbage-collects the silences and the notification log, and writes their snapshot files on a blocking thread.
     async fn snapshot(self: Arc<Self>) {
         let _one_at_a_time = self.snapshots.lock().await;
@@ -320,7 +327,6 @@ impl Janitor {
         };
         let Ok((silences, nflog)) = written else { return };
 
-        self.intake.persister.shrink();
         for (what, outcome) in [("silences", silences), ("nflog", nflog)] {
             if let Err(error) = outcome {
                 tracing::error!(component = what, err = %error, "the snapshot could not be written; the old one stays");
