@@ -69,9 +69,10 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration",
-        "note explain heartbeats pagers lint loading own_functions template_check payload_quotes unusable \
-         check_config config_show join migrate routes template",
+        "note explain heartbeats pagers lint loading own_functions template_check check_config config_show join \
+         migrate routes template",
     ),
+    ("carillonctl/configuration/join", "part"),
     (
         "carillonctl/configuration/lint",
         "findings matchers bypassed contradiction earlier_routes fallback grouping missed_hours rules",

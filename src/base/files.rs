@@ -11,7 +11,7 @@ use super::encoding;
 
 /// The maximum size of a configuration file, in MiB. For comparison, 5,000 receivers with their routes take 1 MB, or
 /// 30 MB if each has its certificates inline.
-const CONFIG_MIB_MAX: u64 = 64;
+pub const CONFIG_MIB_MAX: u64 = 64;
 
 /// Reads a configuration file of any kind.
 ///

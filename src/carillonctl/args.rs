@@ -307,6 +307,22 @@ pub enum ConfigCommand {
     Show,
     /// The routing tree.
     Routes(RoutesArgs),
+    /// Print one configuration from a main file and a file for each team.
+    ///
+    /// A team's file has one route, and may have receivers, inhibit_rules, time_intervals and templates. Variables and
+    /// relative paths stay as written. Check the result with check-config.
+    #[allow(clippy::doc_markdown, reason = "a help text")]
+    Join(JoinArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct JoinArgs {
+    /// The file with the root route, and with all that belongs to no team.
+    #[arg(value_name = "MAIN", required = true, value_parser = existing_file)]
+    pub main: Option<PathBuf>,
+    /// The teams' files. Their routes follow those of MAIN, in this order.
+    #[arg(value_name = "TEAM", value_parser = existing_file)]
+    pub teams: Vec<PathBuf>,
 }
 
 #[derive(Debug, Args)]

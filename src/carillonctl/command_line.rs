@@ -344,6 +344,7 @@ mod tests {
         for (_, line) in shown {
             let with_files = line.replace("alertmanager.yml", "/dev/null").replace("silences.json", "/dev/null");
             let with_files = with_files.replace("old.yml", "/dev/null").replace("routing.test.yml", "/dev/null");
+            let with_files = with_files.replace("main.yml db.yml web.yml", "/dev/null /dev/null");
             let action = read(shell_words(&with_files), || Ok(BTreeMap::new()));
             assert!(matches!(action, Ok(Action::Run(_))), "{line}: {action:?}");
         }

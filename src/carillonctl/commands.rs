@@ -40,7 +40,7 @@ pub enum Command {
     /// Show, examine and test the cluster.
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// Show the configuration and its routes.
+    /// Show the configuration and its routes, or join the files of teams.
     #[command(subcommand)]
     Config(ConfigCommand),
     /// Work with templates.

@@ -141,7 +141,7 @@ fn scalar(tree: &Tree, id: NodeId) -> &str {
 }
 
 fn aliased_scalar(tree: &Tree, id: NodeId) -> &str {
-    scalar(tree, if let Kind::Alias(target) = tree.kind(id) { *target } else { id })
+    scalar(tree, tree.behind_alias(id))
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ mod failing_receiver;
 mod failures;
 mod flags;
 mod health;
+mod join;
 mod kill;
 mod large_files;
 mod limits;

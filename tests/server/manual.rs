@@ -185,7 +185,7 @@ fn a_configuration_is_checked_and_reloaded() {
 #[test]
 fn all_command_lines_are_valid() {
     let dir = tempfile::tempdir().unwrap();
-    let yaml_path = regex::Regex::new(r"[\w./-]+\.yml").unwrap();
+    let yaml_path = regex::Regex::new(r"[\w./*-]+\.yml").unwrap();
     let mut checked = 0;
     for page in pages() {
         for line in blocks(&page).join("\n").replace("\\\n", "").lines() {
@@ -364,10 +364,6 @@ fn the_mail_of_the_fallback_is_short_plain_text() {
 
 #[test]
 fn the_files_of_teams_are_joined() {
-    // Another program is also called yq, and only the right one comes with tomlq.
-    if !is_installed("tomlq") {
-        return;
-    }
     let home = tempfile::tempdir().unwrap();
     let (dir, team) = (home.path(), yaml_with(TESTING, "teams/web.yml"));
     fs::create_dir(dir.join("teams")).unwrap();
@@ -375,7 +371,7 @@ fn the_files_of_teams_are_joined() {
     fs::write(dir.join("teams/shop.yml"), team.replace("web", "shop")).unwrap();
     fs::write(dir.join("teams/web.yml"), team).unwrap();
 
-    run(dir, &block_with(TESTING, "yq "));
+    run(dir, &block_with(TESTING, "config join"));
     run(dir, "carillonctl check-config --strict alertmanager.yml");
     for team in ["database", "shop", "web"] {
         let query =

@@ -71,7 +71,7 @@ fn has_word(text: &str, word: &str) -> bool {
     })
 }
 
-fn of_keys(name: &str, keys: &[&str]) -> String {
+pub fn of_keys(name: &str, keys: &[&str]) -> String {
     let near = keys.iter().map(|key| (distance(name, key), key)).min();
     let guess = match near {
         Some((distance, key)) if distance <= 1 + name.len() / 4 => format!("did you mean {key}? "),

@@ -1,9 +1,10 @@
-//! The commands that check and show configurations and templates, and `migrate`.
+//! The commands that check, show and join configurations and templates, and `migrate`.
 
 pub(super) mod check_config;
 pub(super) mod config_show;
 pub(super) mod explain;
 pub(super) mod heartbeats;
+pub(super) mod join;
 pub(super) mod lint;
 pub(super) mod loading;
 pub(super) mod migrate;

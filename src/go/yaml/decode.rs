@@ -515,6 +515,31 @@ impl<'t> Decoder<'t> {
         Ok(true)
     }
 
+    /// Returns the entries of the map `id` in the order in which [`Self::structure`] reads them, with each merge key
+    /// replaced by the entries that it brings. Any other node has no entries.
+    ///
+    /// # Errors
+    /// A merge key has no map, or a limit is exceeded.
+    pub fn merged_entries(&mut self, id: NodeId) -> Result<Vec<(NodeId, NodeId)>, Stop> {
+        let mut entries = Vec::new();
+        self.enter(id, |decoder, view, _| decoder.add_entries(view, &mut entries))?;
+        Ok(entries)
+    }
+
+    fn add_entries(&mut self, view: View<'t>, entries: &mut Vec<(NodeId, NodeId)>) -> Result<bool, Stop> {
+        let View::Map(own) = view else { return Ok(false) };
+
+        for &(key, value) in own {
+            self.spend(self.tree.line(key))?;
+            if self.is_merge(key) {
+                self.merge(value, |decoder, view, _| decoder.add_entries(view, entries))?;
+            } else {
+                entries.push((key, value));
+            }
+        }
+        Ok(true)
+    }
+
     pub(super) fn is_merge(&self, key: NodeId) -> bool {
         match self.tree.kind(key) {
             Kind::Scalar { text, plain, tag } => {
@@ -569,7 +594,7 @@ impl<'t> Decoder<'t> {
     }
 }
 
-fn tag_name(tag: Tag) -> &'static str {
+pub(super) fn tag_name(tag: Tag) -> &'static str {
     match tag {
         Tag::Null => "!!null",
         Tag::Bool => "!!bool",

@@ -103,7 +103,7 @@ fn write_list(out: &mut String, items: &[Doc], indent: usize, inline: bool) {
     }
 }
 
-fn push_indent(out: &mut String, indent: usize) {
+pub(super) fn push_indent(out: &mut String, indent: usize) {
     out.extend(std::iter::repeat_n(' ', indent));
 }
 
@@ -160,13 +160,13 @@ fn write_text(out: &mut String, text: &str, indent: usize, context: ValueContext
         if context == ValueContext::Block && styles.block {
             write_literal(out, text, indent + 2);
         } else {
-            write_double_quoted(out, text);
+            write_double_quoted(out, text, is_printable);
         }
         return;
     }
 
     if scalar::untagged(text) != Scalar::Text || is_sexagesimal(text) {
-        return write_double_quoted(out, text);
+        return write_double_quoted(out, text, is_printable);
     }
 
     let plain = if context == ValueContext::Flow { styles.flow_plain } else { styles.block_plain };
@@ -177,7 +177,7 @@ fn write_text(out: &mut String, text: &str, indent: usize, context: ValueContext
         out.push_str(&text.replace('\'', "''"));
         out.push('\'');
     } else {
-        write_double_quoted(out, text);
+        write_double_quoted(out, text, is_printable);
     }
 }
 
@@ -246,13 +246,13 @@ impl AllowedStyles {
 }
 
 /// Whether a text without quotes would be taken for YAML syntax, in block context and in flow context.
-struct Indicators {
-    in_block: bool,
+pub(super) struct Indicators {
+    pub in_block: bool,
     in_flow: bool,
 }
 
 impl Indicators {
-    fn of(text: &str) -> Self {
+    pub fn of(text: &str) -> Self {
         let mut in_block = text.starts_with("---") || text.starts_with("...");
         let mut in_flow = false;
 
@@ -293,11 +293,11 @@ fn is_break(c: char) -> bool {
 
 /// Returns whether `c` can be written without an escape. As in Alertmanager, no character beyond the Basic Multilingual
 /// Plane can.
-fn is_printable(c: char) -> bool {
+pub(super) fn is_printable(c: char) -> bool {
     matches!(c, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fefe}' | '\u{ff00}'..='\u{fffd}')
 }
 
-fn write_literal(out: &mut String, text: &str, indent: usize) {
+pub(super) fn write_literal(out: &mut String, text: &str, indent: usize) {
     out.push('|');
     if text.starts_with([' ', '\n']) {
         out.push('2');
@@ -319,7 +319,7 @@ fn write_literal(out: &mut String, text: &str, indent: usize) {
     }
 }
 
-fn write_double_quoted(out: &mut String, text: &str) {
+pub(super) fn write_double_quoted(out: &mut String, text: &str, needs_no_escape: fn(char) -> bool) {
     out.push('"');
     for c in text.chars() {
         match c {
@@ -337,7 +337,7 @@ fn write_double_quoted(out: &mut String, text: &str) {
             '\u{85}' => out.push_str("\\N"),
             '\u{2028}' => out.push_str("\\L"),
             '\u{2029}' => out.push_str("\\P"),
-            c if is_printable(c) => out.push(c),
+            c if needs_no_escape(c) => out.push(c),
             // Writing to a String cannot fail.
             c if u32::from(c) <= 0xff => drop(write!(out, "\\x{:02X}", u32::from(c))),
             c if u32::from(c) <= 0xffff => drop(write!(out, "\\u{:04X}", u32::from(c))),

@@ -1,10 +1,12 @@
 //! YAML as Alertmanager's parser reads it: scalars of version 1.1, in a tree of nodes that remember their line, style
 //! and tag.
 //!
-//! [`Tree`] holds the first document of a text. [`decode`] reads typed structures from it, strictly, and [`emit`]
-//! writes a [`emit::Doc`] as text. The input comes from operators, so it is huge or deeply nested only by accident.
-//! Even then, nothing here may overflow the stack or expand aliases without bound.
+//! [`Tree`] holds the first document of a text. [`decode`] reads typed structures from it, strictly, and [`copy`]
+//! writes its nodes into another text. [`emit`] writes a [`emit::Doc`] as text. The input comes from operators, so it
+//! is huge or deeply nested only by accident. Even then, nothing here may overflow the stack or expand aliases without
+//! bound.
 
+pub mod copy;
 pub mod decode;
 mod deserialize;
 pub mod emit;

@@ -10,7 +10,7 @@ use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError};
 use super::scalar::{self, Scalar};
 
 /// The maximum nesting depth of lists and maps. It allows 255 nested routes, far more than any real configuration has.
-const DEPTH_MAX: usize = 512;
+pub(super) const DEPTH_MAX: usize = 512;
 /// The maximum number of nodes in one document. It is more than 100,000 routes need.
 const NODES_MAX: usize = 8_000_000;
 
@@ -58,6 +58,8 @@ pub enum Kind {
 #[derive(Debug)]
 struct Node {
     line: u32,
+    /// How a scalar was written. Other nodes count as plain.
+    style: ScalarStyle,
     kind: Kind,
 }
 
@@ -119,8 +121,7 @@ impl Tree {
             Kind::Map(entries) => entries.as_slice(),
             _ => &[],
         });
-        let behind_alias = |id: NodeId| if let Kind::Alias(target) = self.kind(id) { *target } else { id };
-        let keys: HashSet<NodeId> = keys.map(|(key, _)| behind_alias(*key)).collect();
+        let keys: HashSet<NodeId> = keys.map(|(key, _)| self.behind_alias(*key)).collect();
 
         for (id, node) in (0..).map(NodeId).zip(&mut self.nodes) {
             if let Kind::Scalar { text, plain, .. } = &mut node.kind
@@ -142,6 +143,21 @@ impl Tree {
     #[must_use]
     pub fn line(&self, id: NodeId) -> u32 {
         self.nodes.get(id.0 as usize).map_or(0, |node| node.line)
+    }
+
+    /// Iterates over all nodes, in the order of the text.
+    pub fn ids(&self) -> impl Iterator<Item = NodeId> {
+        (0..).map(NodeId).take(self.nodes.len())
+    }
+
+    /// Returns the node that `id` refers to if it is an alias, and otherwise `id`.
+    #[must_use]
+    pub fn behind_alias(&self, id: NodeId) -> NodeId {
+        if let Kind::Alias(target) = self.kind(id) { *target } else { id }
+    }
+
+    pub(super) fn style(&self, id: NodeId) -> ScalarStyle {
+        self.nodes.get(id.0 as usize).map_or(ScalarStyle::Plain, |node| node.style)
     }
 
     #[must_use]
@@ -234,6 +250,9 @@ impl Builder {
                 let tag = tag.as_deref().map_or(Tag::None, tag_of);
                 let plain = style == ScalarStyle::Plain;
                 self.add(Kind::Scalar { text: text.into(), plain, tag }, anchor, line)?;
+                if let Some(node) = self.nodes.last_mut() {
+                    node.style = style;
+                }
             }
             Event::SequenceStart(_, anchor, _) => {
                 let id = self.add(Kind::List(Vec::new()), anchor, line)?;
@@ -266,7 +285,7 @@ impl Builder {
         }
 
         let id = NodeId(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
-        self.nodes.push(Node { line, kind });
+        self.nodes.push(Node { line, style: ScalarStyle::Plain, kind });
         if anchor != 0 {
             self.anchors.insert(anchor, id);
         }

@@ -1,0 +1,185 @@
+//! Reads one of the files that are joined, as far as joining needs it: its routes, its lists, and the names that it
+//! defines. No other value is checked, because it may be a variable that is expanded later.
+
+use std::collections::HashMap;
+
+use crate::{
+    carillonctl::configuration::{explain::of_keys, note::Note},
+    go::yaml::{
+        Kind, NodeId, Tree,
+        decode::{Context, Decode as _, Decoder, Stop},
+    },
+};
+
+pub const ROUTE: &str = "route";
+pub const ROUTES: &str = "routes";
+/// The keys that a team's file may have. All but the first are lists.
+pub const TEAM_KEYS: [&str; 6] =
+    [ROUTE, "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals", "templates"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    Main,
+    Team,
+}
+
+#[derive(Default)]
+pub struct Part {
+    /// The entries at the top of the file, in its order.
+    pub entries: Vec<Entry>,
+    /// The entries of the root route, without `routes`. Only the main file has a root route.
+    pub root: Vec<(NodeId, NodeId)>,
+    /// What the file adds to the lists of the joined file, by their key. The root route's children are under `routes`.
+    pub lists: HashMap<&'static str, Vec<NodeId>>,
+    pub names: Vec<Name>,
+}
+
+pub struct Entry {
+    pub name: String,
+    pub key: NodeId,
+    pub value: NodeId,
+}
+
+/// The name of a receiver or of a time interval, where it is defined.
+pub struct Name {
+    pub kind: &'static str,
+    pub text: String,
+    pub line: u32,
+}
+
+struct Reader<'t, 'e> {
+    tree: &'t Tree,
+    decoder: Decoder<'t>,
+    part: Part,
+    errors: &'e mut Vec<Note>,
+}
+
+impl Part {
+    /// Reads `tree`, and adds its errors to `errors`. If there are any, the result may be incomplete.
+    pub fn read(tree: &Tree, role: Role, errors: &mut Vec<Note>) -> Self {
+        errors.extend(repeated_keys(tree));
+
+        let decoder = Decoder::new(tree, Context::default());
+        let mut reader = Reader { tree, decoder, part: Part::default(), errors };
+        if let Err(stop) = reader.file(role) {
+            reader.errors.push(Note { line: stop.line, what: stop.reason, ..Note::default() });
+        }
+        reader.part
+    }
+}
+
+impl Reader<'_, '_> {
+    fn file(&mut self, role: Role) -> Result<(), Stop> {
+        let entries = self.tree.root().map(|root| self.entries(root)).transpose()?.unwrap_or_default();
+        if !entries.iter().any(|entry| entry.name == ROUTE) {
+            self.errors.push(Note { line: Some(1), what: "the file has no route".to_owned(), ..Note::default() });
+        }
+
+        for entry in &entries {
+            match TEAM_KEYS.into_iter().find(|key| *key == entry.name) {
+                Some(ROUTE) => self.route(entry, role)?,
+                Some(key) => self.list(key, entry)?,
+                None if role == Role::Main => {}
+                None => self.refuse(entry, "a team's file cannot have this key", of_keys(&entry.name, &TEAM_KEYS)),
+            }
+        }
+
+        self.part.entries = entries;
+        Ok(())
+    }
+
+    fn route(&mut self, route: &Entry, role: Role) -> Result<(), Stop> {
+        let tree = self.tree;
+        let Kind::Map(own) = tree.kind(tree.behind_alias(route.value)) else {
+            self.refuse(route, "this must be one route", "several routes go into its routes".to_owned());
+            return Ok(());
+        };
+        if role == Role::Team {
+            self.part.lists.insert(ROUTES, vec![route.value]);
+            return Ok(());
+        }
+
+        // Merge keys stay as they are. The joined `routes` come after them, and so replace any that they bring.
+        self.part.root = own.iter().copied().filter(|(key, _)| key_text(tree, *key) != Some(ROUTES)).collect();
+        match self.entries(route.value)?.iter().find(|entry| entry.name == ROUTES) {
+            Some(children) => self.list(ROUTES, children),
+            None => Ok(()),
+        }
+    }
+
+    fn list(&mut self, key: &'static str, list: &Entry) -> Result<(), Stop> {
+        let tree = self.tree;
+        let Kind::List(items) = tree.kind(tree.behind_alias(list.value)) else {
+            if self.decoder.is_null(list.value) {
+                self.part.lists.insert(key, Vec::new());
+            } else {
+                self.refuse(list, "this must be a list", "each item begins with a dash".to_owned());
+            }
+            return Ok(());
+        };
+        self.part.lists.insert(key, items.clone());
+
+        let kind = match key {
+            "receivers" => "receiver",
+            "time_intervals" | "mute_time_intervals" => "time interval",
+            _ => return Ok(()),
+        };
+        for item in items {
+            let Some(name) = self.entries(*item)?.into_iter().find(|entry| entry.name == "name") else { continue };
+
+            let mut text = String::new();
+            if text.decode(&mut self.decoder, name.value)? {
+                // A name that an alias brings stands before its item, and the item is the place to fix.
+                self.part.names.push(Name { kind, text, line: tree.line(name.key).max(tree.line(*item)) });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the entries of the map `id` with those of its merge keys. As in the server, the last of a name wins.
+    fn entries(&mut self, id: NodeId) -> Result<Vec<Entry>, Stop> {
+        let mut entries: Vec<Entry> = Vec::new();
+        let mut positions = HashMap::new();
+        for (key, value) in self.decoder.merged_entries(id)? {
+            let Some(name) = key_text(self.tree, key) else { continue };
+            let entry = Entry { name: name.to_owned(), key, value };
+
+            let position = *positions.entry(name).or_insert(entries.len());
+            match entries.get_mut(position) {
+                Some(earlier) => *earlier = entry,
+                None => entries.push(entry),
+            }
+        }
+        Ok(entries)
+    }
+
+    fn refuse(&mut self, entry: &Entry, what: &str, allowed: String) {
+        let line = Some(self.tree.line(entry.key));
+        self.errors.push(Note { kind: None, line, path: entry.name.clone(), what: what.to_owned(), allowed });
+    }
+}
+
+/// Returns an error for each key that its map already has, at any depth. A map may have several merge keys.
+fn repeated_keys(tree: &Tree) -> Vec<Note> {
+    let mut errors = Vec::new();
+    for id in tree.ids() {
+        let Kind::Map(entries) = tree.kind(id) else { continue };
+
+        let mut lines = HashMap::new();
+        for (key, _) in entries {
+            let Some(name) = key_text(tree, *key).filter(|name| *name != "<<") else { continue };
+            if let Some(before) = lines.insert(name, tree.line(*key)) {
+                let what = format!("this key is already set in line {before}");
+                errors.push(Note { line: Some(tree.line(*key)), path: name.to_owned(), what, ..Note::default() });
+            }
+        }
+    }
+    errors
+}
+
+fn key_text(tree: &Tree, key: NodeId) -> Option<&str> {
+    match tree.kind(tree.behind_alias(key)) {
+        Kind::Scalar { text, .. } => Some(text),
+        _ => None,
+    }
+}

@@ -1,0 +1,210 @@
+use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
+
+use super::*;
+use crate::{carillonctl::testing::ctl, config::LoadOptions};
+
+const MAIN: &str = "route: {receiver: rest}\nreceivers:\n- name: rest\n";
+
+/// Joins `main.yml` and the teams `a.yml`, `b.yml` and so on.
+fn join(main: &str, teams: &[&str]) -> (String, bool) {
+    let files: Vec<_> =
+        ["main.yml", "a.yml", "b.yml"].into_iter().zip([main].into_iter().chain(teams.iter().copied())).collect();
+    let paths: Vec<String> = files.iter().map(|(name, _)| format!("DIR/{name}")).collect();
+    ctl(&format!("config join {}", paths.join(" ")), &files)
+}
+
+fn joined(main: &str, teams: &[&str]) -> String {
+    let (text, is_joined) = join(main, teams);
+    assert!(is_joined, "{text}");
+    text
+}
+
+#[test]
+fn each_list_has_the_items_of_the_main_file_and_then_those_of_the_teams() {
+    let main = "global: {smtp_auth_password: 0123}\n\
+                route: {routes: [{matchers: [a=1]}], receiver: rest}\n\
+                receivers: [{name: rest}]\n";
+    let team = "templates: [web/*.tmpl]\n\
+                receivers: [{name: web, webhook_configs: [{url: $(URL), url_file: '${FILE}'}]}]\n\
+                inhibit_rules: [{equal: [dc]}]\n\
+                time_intervals: [{name: night}]\n\
+                mute_time_intervals:\n\
+                route: {receiver: web}\n";
+
+    let expected = "\
+# Made by `carillonctl config join`. Change its parts, and not this file.
+global:
+  smtp_auth_password: 0123
+route:
+  receiver: rest
+  routes:
+  # main.yml
+  - matchers:
+    - a=1
+  # a.yml
+  - receiver: web
+  # b.yml
+  - receiver: rest
+receivers:
+# main.yml
+- name: rest
+# a.yml
+- name: web
+  webhook_configs:
+  - url: $(URL)
+    url_file: '${FILE}'
+inhibit_rules:
+# a.yml
+- equal:
+  - dc
+time_intervals:
+# a.yml
+- name: night
+mute_time_intervals:
+templates:
+# a.yml
+- web/*.tmpl
+";
+    assert_eq!(joined(main, &[team, "route: {receiver: rest}"]), expected);
+}
+
+#[test]
+fn an_anchor_belongs_to_its_file_and_may_be_defined_after_the_route() {
+    let team = |name: &str| format!("receivers: [{{name: &x {name}}}]\nroute: {{receiver: *x}}");
+    let text = joined(MAIN, &[&team("db"), &team("web")]);
+
+    let config = config::parse(&text, Path::new(""), &LoadOptions::default()).unwrap().config;
+    assert_eq!(Vec::from_iter(config.route.routes.iter().map(|route| &*route.receiver)), ["db", "web"]);
+    assert_eq!(join("route: &x {}", &["route: *x"]).0, "a.yml:1: unknown anchor 'x' referenced");
+}
+
+#[test]
+fn merge_keys_may_bring_the_routes_and_the_lists() {
+    let main = "<<: {receivers: [{name: rest}]}\nroute: {<<: {receiver: rest, routes: [{matchers: [a=1]}]}}";
+    let text = joined(main, &["<<: {route: {receiver: web}, receivers: [{name: old}]}\nreceivers: [{name: web}]"]);
+
+    let config = config::parse(&text, Path::new(""), &LoadOptions::default()).unwrap().config;
+    assert_eq!(Vec::from_iter(config.route.routes.iter().map(|route| &*route.receiver)), ["rest", "web"]);
+    assert_eq!(Vec::from_iter(config.receivers.iter().map(|receiver| &*receiver.name)), ["rest", "web"]);
+}
+
+#[test]
+fn line_ends_and_a_byte_order_mark_change_nothing() {
+    let team = "---\nroute:\n  labels:\n    text: |\n      one\n      two\n";
+    assert_eq!(joined(MAIN, &[&format!("\u{feff}{}", team.replace('\n', "\r\n"))]), joined(MAIN, &[team]));
+}
+
+#[test]
+fn an_error_names_its_file_and_line_and_nothing_is_printed() {
+    for (team, expected) in [
+        ("route: {}\nglobal: {}", "a.yml:2: global: a team's file cannot have this key\n    allowed: route, "),
+        (
+            "route: {}\nrecievers: []",
+            "a.yml:2: recievers: a team's file cannot have this key\n    did you mean receivers?",
+        ),
+        ("route: {}\nroute: {}", "a.yml:2: route: this key is already set in line 1"),
+        (
+            "route: {}\nreceivers:\n- name: a\n  email_configs: []\n  'email_configs': []",
+            "a.yml:5: email_configs: this key is already set in line 4",
+        ),
+        (
+            "route: {}\nreceivers:\n- labels: {}\n  name: rest",
+            "a.yml:4: the receiver \"rest\" is already defined in main.yml:3",
+        ),
+        (
+            "route: {}\nreceivers:\n- &r {name: 1}\n- <<: *r",
+            "a.yml:4: the receiver \"1\" is already defined in a.yml:3",
+        ),
+        (
+            "route: {}\ntime_intervals: [{name: t}]\nmute_time_intervals: [{name: t}]",
+            "a.yml:3: the time interval \"t\" is already defined in a.yml:2",
+        ),
+        ("route: {}\n---\nreceivers: []", "a.yml:2: a second document begins here"),
+        ("route: {}\ntemplates: a.tmpl", "a.yml:2: templates: this must be a list"),
+        ("\nroute: [{}, {}]", "a.yml:2: route: this must be one route"),
+        ("receivers: []", "a.yml:1: the file has no route"),
+        ("", "a.yml:1: the file has no route"),
+        ("route: {}\n<<: text", "a.yml:2: yaml: map merge requires"),
+        ("route:\n  receiver: {{ .Name }}", "a.yml:2: a key must not be a list or a map"),
+        ("route: {}\nreceivers: 'a", "a.yml:2: "),
+    ] {
+        let (text, is_joined) = join(MAIN, &[team]);
+        assert!(!is_joined && text.starts_with(expected), "{team}: {text}");
+    }
+}
+
+#[test]
+fn the_errors_of_all_files_are_named_at_once() {
+    let team = "route: {}\nreceivers: [{name: web}]";
+    let (text, _) = join("route: {}\nglobal: {a: 1, a: 2}", &[team, team]);
+    assert_eq!(
+        text,
+        "main.yml:2: a: this key is already set in line 2\nb.yml:2: the receiver \"web\" is already defined in a.yml:2"
+    );
+}
+
+#[test]
+fn merge_keys_that_multiply_are_refused() {
+    let levels = (0..50).map(|level| format!("- &a{} {{<<: [*a{level}, *a{level}]}}\n", level + 1));
+    let team = format!("route: {{}}\nreceivers:\n- &a0 {{}}\n{}", String::from_iter(levels));
+    assert!(join(MAIN, &[&team]).0.contains("excessive aliasing"));
+}
+
+/// Joins `texts` without a command line and files, which take far longer. The error is the first one.
+fn of_texts(texts: &[&str]) -> Result<String, String> {
+    let mut definitions = Definitions::new();
+    let mut files = Vec::new();
+    for text in texts {
+        let role = if files.is_empty() { Role::Main } else { Role::Team };
+        files.push(read(Path::new("part"), text, role, &mut definitions).map_err(|notes| notes[0].text("part"))?);
+    }
+    Joined::new(&files).text().map_err(|error| error.to_string())
+}
+
+const LINES: [&str; 20] = [
+    "route: {receiver: a}",
+    "route: &x {routes: [{}]}",
+    "route: *x",
+    "route:",
+    "  routes: *x",
+    "  routes: &x []",
+    "  <<: *x",
+    "  a: &x |+\n     b\n",
+    "receivers:",
+    "receivers: *x",
+    "templates: &x [a, ~]",
+    "time_intervals: [&x {name: a}]",
+    "global: &x {templates: [b]}",
+    "<<: *x",
+    "<<: [{route: {}}, {templates: []}]",
+    "- &x {name: a}",
+    "- *x",
+    "- name: [a]",
+    "? [a]",
+    "---",
+];
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 1000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn any_files_are_refused_with_a_line_or_give_a_file_that_joins_to_itself(
+        main in vec(select(&LINES[..]), 0..3),
+        team in vec(select(&LINES[..]), 0..3),
+        routes in prop::array::uniform2(select(&["", "route: &x {receiver: a}\n", "route:\n  b: &x {}\n"][..])),
+    ) {
+        let main = routes[0].to_owned() + &main.join("\n");
+        let team = routes[1].to_owned() + &team.join("\n");
+
+        match of_texts(&[&main, &team]) {
+            Ok(text) => {
+                let content = |text: &str| format!("{:?}", crate::go::yaml::document(text));
+                prop_assert_eq!(content(&of_texts(&[&text]).unwrap()), content(&text));
+            }
+            Err(error) => {
+                let line = error.strip_prefix("part:").and_then(|rest| rest.split_once(": "));
+                prop_assert!(line.is_some_and(|(line, _)| line.parse::<u32>().is_ok()), "{}", error);
+            }
+        }
+    }
+}
