@@ -96,6 +96,13 @@ pub struct Zones {
 }
 
 impl Alert {
+    /// Returns the start that the history shows. That is `startsAt`, unless it is later than the alert's last post, as
+    /// happens when a sender gives only `endsAt`. Then it is the time at which the alert was accepted.
+    #[must_use]
+    pub fn shown_start(&self) -> Time {
+        if self.starts_at > self.updated_at { self.accepted_at } else { self.starts_at }
+    }
+
     /// Whether the alert's end is at or before `now`.
     #[must_use]
     pub fn resolved_at(&self, now: Time) -> bool {

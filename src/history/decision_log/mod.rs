@@ -404,7 +404,7 @@ impl Inner {
     }
 
     fn note_ended(&self, firings: impl Iterator<Item = (Fingerprint, Time, Time)>, now: Time) {
-        for (alert, start, end) in firings.filter(|(_, _, end)| now - *end < RECENT) {
+        for (alert, start, end) in firings.filter(|(_, start, end)| start < end && now - *end < RECENT) {
             if !self.recent.lock().add(alert, start, end) {
                 self.metrics.limit_reached_total.with_label_values(&["recent_firings"]).inc();
             }

@@ -157,6 +157,28 @@ async fn decisions_are_found_newest_first_also_after_a_restart() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_firing_within_one_second_is_told_from_an_end_without_an_earlier_start() {
+    let mut node = TestNode::new(CONFIG);
+    let start = node.clock.now() + chrono::TimeDelta::milliseconds(100);
+    for (name, ms) in [("brief", 500), ("bare", 0)] {
+        let mut decision = sent(name);
+        decision.alerts[0].starts_at = Some(start);
+        decision.alerts[0].ends_at = Some(start + chrono::TimeDelta::milliseconds(ms));
+        node.decisions.record(&mut Run::default(), || Box::new(decision));
+    }
+
+    for _ in 0..2 {
+        node.pass(60).await;
+        let page = node.reader.local(&Query { limit: 10, ..Query::default() }).await;
+        let has_fired = page.decisions.iter().map(|decision| decision.alerts[0].starts_at < decision.alerts[0].ends_at);
+        assert_eq!(Vec::from_iter(has_fired), [false, true]);
+        assert_eq!(["bare", "brief"].map(|name| node.reader.recent_firings(labels(name).fingerprint()).len()), [0, 1]);
+
+        node = node.restarted();
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn repeated_decisions_do_not_fill_the_log() {
     let node = TestNode::new(CONFIG);
     for _ in 0..36 {

@@ -165,7 +165,8 @@ pub struct DecisionMessage {
 struct AlertMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// A combination of the bits [`RESOLVED`], [`NOTIFIED`] and [`CUT`]. Readers ignore bits that they do not know.
+    /// A combination of the bits [`RESOLVED`], [`NOTIFIED`], [`CUT`] and [`BRIEF`]. Readers ignore bits that they do
+    /// not know.
     #[prost(uint32, tag = "2")]
     flags: u32,
     /// Why the alert is muted, as a 1-based index into the decision's list of reasons, [`DecisionMessage::muted_by`].
@@ -182,6 +183,8 @@ struct AlertMessage {
 const RESOLVED: u32 = 1;
 const NOTIFIED: u32 = 2;
 const CUT: u32 = 4;
+/// The alert ended after its start, but within the same second. Whole seconds alone would show an end without a firing.
+const BRIEF: u32 = 8;
 
 /// The value of [`MutedMessage::stage`] for an alert that silences mute. The constants below stand for the other ways
 /// of muting.
@@ -283,10 +286,12 @@ impl Dictionary {
             let resolved = if alert.status == Status::Resolved { RESOLVED } else { 0 };
             let notified = if alert.notified { NOTIFIED } else { 0 };
             let cut = if decision.cut.contains(&alert.fingerprint) { CUT } else { 0 };
+            let is_brief = |(start, end): (Time, Time)| start < end && start.timestamp() == end.timestamp();
+            let brief = if alert.starts_at.zip(alert.ends_at).is_some_and(is_brief) { BRIEF } else { 0 };
             let seconds_ago = |at: Time| decision.at.timestamp() - at.timestamp();
             message.alerts.push(AlertMessage {
                 fingerprint: alert.fingerprint.0,
-                flags: resolved | notified | cut,
+                flags: resolved | notified | cut | brief,
                 muted_by,
                 started: alert.starts_at.map(seconds_ago),
                 ended: alert.ends_at.map(seconds_ago),
@@ -597,7 +602,7 @@ impl Records {
             labels: self.labels(Fingerprint(alert.fingerprint)),
             status: if alert.flags & RESOLVED != 0 { Status::Resolved } else { Status::Firing },
             starts_at: message.before(alert.started),
-            ends_at: message.before(alert.ended),
+            ends_at: message.end_of(alert),
             notified: alert.flags & NOTIFIED != 0,
             muted: (alert.muted_by as usize).checked_sub(1).and_then(|index| muted.get(index).cloned().flatten()),
         };
@@ -693,10 +698,15 @@ impl DecisionMessage {
         Time::from_timestamp(self.at.div_euclid(1_000_000).checked_sub(seconds?)?, 0)
     }
 
+    fn end_of(&self, alert: &AlertMessage) -> Option<Time> {
+        let fraction = chrono::TimeDelta::microseconds((alert.flags & BRIEF != 0).into());
+        self.before(alert.ended)?.checked_add_signed(fraction)
+    }
+
     /// Returns the fingerprint, start time and end time of each alert in this decision that had stopped firing.
     pub fn ended(&self) -> impl Iterator<Item = (Fingerprint, Time, Time)> {
         self.alerts.iter().filter_map(|alert| {
-            Some((Fingerprint(alert.fingerprint), self.before(alert.started)?, self.before(alert.ended)?))
+            Some((Fingerprint(alert.fingerprint), self.before(alert.started)?, self.end_of(alert)?))
         })
     }
 

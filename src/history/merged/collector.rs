@@ -96,6 +96,7 @@ impl Collector {
             AlertTimeline {
                 labels,
                 firings: Vec::with_capacity(1),
+                bare_ends: Vec::new(),
                 mutes: Vec::new(),
                 receivers: Vec::with_capacity(1),
             }
@@ -112,11 +113,12 @@ impl Collector {
         let is_exact = alert.starts_at.is_some();
         let end = if is_exact { alert.ends_at } else { (alert.status == Status::Resolved).then_some(decision.at) };
         let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, last_seen: decision.last, is_exact };
-        match timeline.firings.binary_search_by_key(&firing.start, |known| known.start) {
-            Ok(index) => timeline.firings[index].absorb(firing),
+        let list = if firing.is_bare_end() { &mut timeline.bare_ends } else { &mut timeline.firings };
+        match list.binary_search_by_key(&firing.start, |known| known.start) {
+            Ok(index) => list[index].absorb(firing),
             Err(index) => {
                 self.bytes += footprint::FIRING;
-                timeline.firings.insert(index, firing);
+                list.insert(index, firing);
             }
         }
 
@@ -272,8 +274,8 @@ impl Collector {
     /// `None` if the history has none.
     fn end_of_oldest_events(&self) -> Option<Time> {
         let MergedHistory { alerts, notifications, failures, .. } = &self.history;
-        let mut times: Vec<Time> =
-            alerts.values().flat_map(|timeline| &timeline.firings).map(|firing| firing.last_seen).collect();
+        let firings = alerts.values().flat_map(|timeline| timeline.firings.iter().chain(&timeline.bare_ends));
+        let mut times: Vec<Time> = firings.map(|firing| firing.last_seen).collect();
         times.extend(notifications.iter().map(|notified| notified.at));
         times.extend(failures.iter().map(|failure| failure.last));
 
@@ -289,9 +291,10 @@ impl Collector {
         history.never_delivered.retain(|lost| lost.at >= from);
         history.alerts.retain(|_, timeline| {
             timeline.firings.retain(|firing| firing.last_seen >= from);
+            timeline.bare_ends.retain(|end| end.last_seen >= from);
             timeline.mutes.retain(|mute| mute.last >= from);
             timeline.receivers.retain(|(_, last)| *last >= from);
-            !timeline.firings.is_empty()
+            !timeline.firings.is_empty() || !timeline.bare_ends.is_empty()
         });
         self.targets.retain(|target| Arc::strong_count(target) > 1);
 
@@ -314,6 +317,7 @@ impl Collector {
 
         for timeline in history.alerts.values_mut() {
             timeline.firings = joined(&timeline.firings);
+            end_open_firings(timeline);
         }
 
         let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
@@ -376,6 +380,20 @@ fn joined(sorted: &[Firing]) -> Vec<Firing> {
     all
 }
 
+/// Ends each firing that has no end on record with the first bare end after it. A second post of an end replaces the
+/// alert's start, so a flush that comes after both records only that post.
+fn end_open_firings(timeline: &mut AlertTimeline) {
+    for end in &timeline.bare_ends {
+        // The log has whole seconds, so a firing with the same start may have come before this end or after it.
+        let earlier = timeline.firings.partition_point(|firing| firing.start < end.start);
+        let mut candidates = timeline.firings.iter_mut().skip(earlier.saturating_sub(1)).take(2);
+
+        if let Some(open) = candidates.find(|firing| firing.end.is_none() && firing.start <= end.start) {
+            open.absorb(*end);
+        }
+    }
+}
+
 /// Removes duplicates from `all`, the alerts that ended before they could be delivered, so that one entry remains for
 /// each firing and destination. Also removes the alerts that some node did deliver.
 ///
@@ -391,7 +409,8 @@ fn dedup_never_delivered(
     let mut seen = HashSet::new();
     all.retain_mut(|lost| {
         let Some(timeline) = history.alerts.get(&lost.alert) else { return false };
-        let Some(firing) = timeline.firing_at(lost.start) else { return false };
+        // The alert did fire, even if the period has only its end.
+        let Some(firing) = timeline.firing_at(lost.start).or(timeline.bare_ends.first()) else { return false };
         lost.start = firing.start;
 
         let indices = by_target.get(&Arc::as_ptr(&lost.target)).map(Vec::as_slice).unwrap_or_default();

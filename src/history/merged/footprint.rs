@@ -46,7 +46,8 @@ pub fn failure(failure: &Failure) -> usize {
 pub fn history(history: &MergedHistory) -> usize {
     let timeline = |timeline: &AlertTimeline| {
         let mutes: usize = timeline.mutes.iter().map(|each| mute(&each.by)).sum();
-        alert(&timeline.labels) + timeline.firings.len() * FIRING + timeline.receivers.len() * RECEIVER + mutes
+        let firings = timeline.firings.len() + timeline.bare_ends.len();
+        alert(&timeline.labels) + firings * FIRING + timeline.receivers.len() * RECEIVER + mutes
     };
 
     history.alerts.values().map(timeline).sum::<usize>()

@@ -141,8 +141,10 @@ pub struct NeverDelivered {
 #[derive(Debug)]
 pub struct AlertTimeline {
     pub labels: Labels,
-    /// The alert's firings, oldest first.
+    /// The alert's firings, oldest first. Empty if only `bare_ends` are known.
     pub firings: Vec<Firing>,
+    /// The recorded ends that are no firings, oldest first. See [`Firing::is_bare_end`].
+    pub bare_ends: Vec<Firing>,
     pub mutes: Vec<Mute>,
     /// The receivers that the alert was routed to, each with the time of the last flush that had the alert.
     pub receivers: Vec<(Arc<str>, Time)>,
@@ -337,6 +339,15 @@ impl Gap {
                     .to_owned()
             }
         }
+    }
+}
+
+impl Firing {
+    /// Whether this is only an end, whose start is not before it. A post without `startsAt` leaves that if the alert
+    /// does not fire, as when a script resolves it on each node, or after each good run of a job.
+    #[must_use]
+    pub fn is_bare_end(&self) -> bool {
+        self.is_exact && self.end.is_some_and(|end| end <= self.start)
     }
 }
 

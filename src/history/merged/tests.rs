@@ -233,6 +233,40 @@ fn a_given_up_firing_counts_as_never_delivered_unless_a_peer_delivered_the_same_
     }
 }
 
+/// Returns a flush at `minute` that found only an end of the alert `A`, which was posted at `end` without a start.
+fn bare_end(minute: i64, end: i64) -> Decision {
+    Decision { why: Why::NothingNew, ..given_up("a", minute, end, end) }
+}
+
+#[test]
+fn an_end_whose_start_is_not_before_it_is_no_firing() {
+    let fired = sent("a", 1, "A", 0, None);
+    for (decisions, expected) in [
+        (vec![bare_end(5, 4), bare_end(10, 9)], &[][..]),
+        (vec![fired.clone(), bare_end(10, 9), bare_end(5, 4)], &["0 fired", "1 a sent firing", "4 resolved"]),
+        (
+            vec![fired.clone(), sent("a", 5, "A", 0, Some(3)), bare_end(10, 9)],
+            &["0 fired", "1 a sent firing", "3 resolved", "5 a sent resolved"],
+        ),
+        (
+            vec![fired, bare_end(5, 4), sent("a", 6, "A", 4, None)],
+            &["0 fired", "1 a sent firing", "4 resolved", "4 fired", "6 a sent firing"],
+        ),
+        (vec![bare_end(5, 4), sent("a", 10, "A", 8, Some(9))], &["8 fired", "9 resolved", "10 a sent resolved"]),
+    ] {
+        assert_eq!(story(&history(&decisions, &[]), "A"), expected);
+    }
+}
+
+#[test]
+fn a_firing_that_is_given_up_under_several_ends_counts_once() {
+    let lost = |decisions: &[Decision]| report(&history(decisions, &[])).total.never_delivered;
+
+    assert_eq!(lost(&[failed("a", 1, "A"), given_up("a", 6, 0, 4), given_up("b", 6, 5, 5)]), 1);
+    assert_eq!(lost(&[given_up("a", 6, 4, 4), given_up("b", 6, 5, 5)]), 1);
+    assert_eq!(lost(&[sent("b", 1, "A", 0, None), given_up("a", 6, 5, 5)]), 0);
+}
+
 #[test]
 fn a_silence_from_an_alerts_last_second_is_shown_only_if_it_muted_a_flush() {
     let start = at(5) + TimeDelta::milliseconds(300);

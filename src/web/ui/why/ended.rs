@@ -95,11 +95,14 @@ impl Explanation<'_> {
 
     fn resolved_since(&self) -> Option<Html> {
         let time = &self.request.time;
+        let recorded = self.last_firing().or(self.record.timeline.bare_ends.first()).and_then(|last| last.end);
+
         Some(match &self.alert {
-            Some(alert) => html!("Resolved since {}.", time.clock(alert.ends_at.unwrap_or(alert.updated_at))),
-            None => {
-                html!("Resolved since {}; only the decision log still has it.", time.clock(self.last_firing()?.end?))
+            Some(alert) => {
+                let end = if self.is_bare_end() { recorded } else { alert.ends_at };
+                html!("Resolved since {}.", time.clock(end.unwrap_or(alert.updated_at)))
             }
+            None => html!("Resolved since {}; only the decision log still has it.", time.clock(recorded?)),
         })
     }
 
@@ -118,7 +121,9 @@ impl Explanation<'_> {
         }
 
         let mut receivers = self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver));
-        let text = if self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()) {
+        let text = if self.last_firing().is_none() {
+            html!("No firing is recorded, only its end.")
+        } else if self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()) {
             html!("Its route ends at a receiver that notifies nobody.")
         } else if self.last_checks().is_empty() {
             html!("No notification is recorded, and neither is the route that it took at that time.")

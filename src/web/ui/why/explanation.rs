@@ -67,6 +67,11 @@ impl Explanation<'_> {
         self.record.timeline.firings.last()
     }
 
+    /// Whether this node has the alert as an end without an earlier start, which is no firing of its own.
+    pub fn is_bare_end(&self) -> bool {
+        self.alert.as_ref().is_some_and(|alert| alert.explicit && alert.ends_at <= Some(alert.shown_start()))
+    }
+
     pub fn last_outcomes(&self) -> impl Iterator<Item = &FiringOutcome> {
         self.outcomes.iter().filter(|outcome| Some(&outcome.firing) == self.last_firing())
     }

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use chrono::TimeDelta;
+use chrono::{SubsecRound as _, TimeDelta};
 
 use super::{
     checks::{Check, Checks, Found},
@@ -75,17 +75,39 @@ pub fn add_present(history: &mut MergedHistory, alert: &Alert, is_over: bool) {
     let timeline = history.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
         labels: alert.labels.clone(),
         firings: Vec::new(),
+        bare_ends: Vec::new(),
         mutes: Vec::new(),
         receivers: Vec::new(),
     });
 
-    let start = if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at };
+    let start = alert.shown_start();
     let end = if is_over { alert.ends_at } else { None };
+    let present = Firing { start, end, last_seen: start, is_exact: true };
+    if present.is_bare_end() {
+        return add_bare_end(timeline, alert, present);
+    }
+
     match timeline.firings.last_mut() {
         Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.last_seen) => {
             last.end = end
         }
-        _ => timeline.firings.push(Firing { start, end, last_seen: start, is_exact: true }),
+        _ => timeline.firings.push(present),
+    }
+}
+
+/// Adds `bare`, the present end of `alert`, which has no start before it. It ends the last firing if that is open.
+fn add_bare_end(timeline: &mut AlertTimeline, alert: &Alert, bare: Firing) {
+    timeline.bare_ends.push(bare);
+
+    // If the alert fired and was resolved twice between two flushes, only its arrival is left of that firing.
+    let arrival = alert.accepted_at.trunc_subsecs(0);
+    let is_recorded = timeline.firings.last().is_some_and(|last| last.end.unwrap_or(last.last_seen) >= arrival);
+    if alert.has_fired() && !is_recorded && alert.accepted_at < bare.start {
+        let first_end = timeline.bare_ends.iter().map(|end| end.start).find(|end| *end >= arrival);
+        let end = first_end.map(|end| end.max(alert.accepted_at));
+        timeline.firings.push(Firing { start: alert.accepted_at, end, ..bare });
+    } else if let Some(last) = timeline.firings.last_mut() {
+        last.end = last.end.or(Some(bare.start.max(last.start)));
     }
 }
 

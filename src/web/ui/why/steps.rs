@@ -59,6 +59,11 @@ impl Explanation<'_> {
     fn received(&self) -> Step {
         let time = &self.request.time;
         let texts = match &self.alert {
+            Some(alert) if self.is_bare_end() => vec![html!(
+                "First at {}. The last post, {} ago, was an end without an earlier start, which is no new firing.",
+                time.clock(alert.accepted_at),
+                time.ago(alert.updated_at)
+            )],
             Some(alert) => {
                 let end = match alert.ends_at {
                     Some(end) if end <= time.now => html!(
@@ -73,7 +78,7 @@ impl Explanation<'_> {
                     "First at {}, refreshed {} ago; fires since {}. {}",
                     time.clock(alert.accepted_at),
                     time.ago(alert.updated_at),
-                    time.clock(if alert.starts_at > alert.updated_at { alert.accepted_at } else { alert.starts_at }),
+                    time.clock(alert.shown_start()),
                     end
                 )]
             }
@@ -87,7 +92,7 @@ impl Explanation<'_> {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
         texts.extend(self.dispatcher.mismatches_of(labels, MISMATCHES_MAX).iter().map(mismatch_text));
 
-        let is_certain = self.shown.is_some() || self.had_this_config();
+        let is_certain = self.shown.is_some() || self.last_firing().is_none() || self.had_this_config();
         if !is_certain {
             let loaded = self.request.time.clock(self.cx.loaded_at());
             texts.insert(0, html!("By the configuration loaded at {}, which may not be that of this firing:", loaded));
