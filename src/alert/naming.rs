@@ -63,7 +63,8 @@ pub fn is_technical(labels: &Labels, (name, value): (&str, &str)) -> bool {
 }
 
 /// Whether `name` stands between double underscores, as the ids do that Grafana adds to its alerts.
-fn is_internal(name: &str) -> bool {
+#[must_use]
+pub fn is_internal(name: &str) -> bool {
     name.starts_with("__") && name.ends_with("__")
 }
 

@@ -229,6 +229,7 @@ fn build_api(
         mode: options.features.parse_mode(),
         metrics: Arc::clone(metrics),
         config: reloader.current(),
+        reload_error: reloader.last_error(),
         alerts: Arc::clone(&opened.state.alerts),
         silences: Arc::clone(&opened.state.silences),
         intake: Intake {

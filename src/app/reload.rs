@@ -4,13 +4,10 @@ use std::{
     collections::HashMap,
     hash::Hash as _,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::Arc,
 };
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use tokio::sync::{Mutex, Semaphore};
 use xxhash_rust::xxh64::Xxh64;
 
@@ -298,9 +295,9 @@ pub(super) struct Reloader {
     dispatcher: Dispatcher,
     /// A lock that lets only one reload run at a time.
     reloading: Mutex<()>,
-    /// Whether the last reload failed. Auto-reload then retries even without a change, because the cause may be a file
-    /// that is not watched, such as a Kubernetes Secret that is mounted late.
-    has_failed: AtomicBool,
+    /// Why the last reload failed, if it did. Auto-reload then retries even without a change, because the cause may be
+    /// a file that is not watched, such as a Kubernetes Secret that is mounted late.
+    last_error: Arc<ArcSwapOption<String>>,
 }
 
 impl Reloader {
@@ -313,7 +310,7 @@ impl Reloader {
             config_hash: Arc::clone(&state.config_hash),
             dispatcher: dispatcher.clone(),
             reloading: Mutex::default(),
-            has_failed: AtomicBool::new(false),
+            last_error: Arc::default(),
         }
     }
 
@@ -328,11 +325,15 @@ impl Reloader {
         Arc::clone(&self.current)
     }
 
+    pub fn last_error(&self) -> Arc<ArcSwapOption<String>> {
+        Arc::clone(&self.last_error)
+    }
+
     /// Waits until `--config.auto-reload` calls for a reload. Without that flag, it never returns.
     pub async fn files_changed(&self) {
         let planner = &self.planner;
         let Some(watch) = &planner.watch else { return std::future::pending().await };
-        let is_mended = || self.has_failed.load(Ordering::Relaxed) && planner.would_succeed();
+        let is_mended = || self.last_error.load().is_some() && planner.would_succeed();
 
         watch.changed(is_mended).await;
         tracing::info!(component = "configuration", "Configuration file change detected, reloading the configuration.");
@@ -345,7 +346,7 @@ impl Reloader {
         tracing::info!(component = "configuration", file, "Loading configuration file");
 
         let outcome = self.replace();
-        self.has_failed.store(outcome.is_err(), Ordering::Relaxed);
+        self.last_error.store(outcome.as_ref().err().map(|error| Arc::new(error.to_string())));
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;
         }

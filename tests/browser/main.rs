@@ -26,6 +26,7 @@ mod support;
 mod tasks;
 mod wall;
 mod week;
+mod words;
 
 use std::time::Duration;
 

@@ -190,3 +190,65 @@ receivers:
     assert!(answer.contains("The text for own") && !answer.contains("The text for team"), "{answer}");
     assert!(!answer.contains("as configured"), "{answer}");
 }
+
+#[test]
+fn an_alert_that_a_script_resolves_twice_has_fired_once() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook, 0).replace("group_wait: 1s", "group_wait: 0s, group_interval: 1s"));
+    let server = Server::start(dir.path(), &[]);
+    let mut alerts = alerts(1);
+    server.post_alerts(&alerts);
+    wait_for_answer(&server, "DiskFull", "Notified at");
+
+    for _ in 0..2 {
+        alerts[0]["endsAt"] = json!(chrono::Utc::now());
+        server.post_alerts(&alerts);
+    }
+    wait_for("the end is recorded", LIMIT, || server.text("/status").contains("and 1 resolved").then_some(()));
+    assert!(server.text("/status").contains(">1 <span class=\"dim s\">and 1 resolved"));
+
+    let text = wait_for_answer(&server, "DiskFull", "Resolved since");
+    assert!(!text.contains("before its group was flushed"), "{text}");
+    let answer: Value = serde_json::from_str(&why(&server, &["DiskFull", "-o", "json"]).1).unwrap();
+    assert_eq!(answer.to_string().matches("\"notifiedAt\"").count(), 1, "{answer}");
+}
+
+#[test]
+fn the_report_has_the_busiest_receiver_first_and_a_teams_hand_over_has_only_its_failures() {
+    let (good, bad) = (Hook::start(), Hook::start());
+    bad.answer(500);
+    let dir = dir_with(&format!(
+        "route: {{receiver: db, group_by: ['...'], group_wait: 0s, routes: [{{matchers: [team=web], receiver: chat}}]}}
+receivers: [{{name: db, webhook_configs: [{{url: '{}'}}]}}, {{name: chat, webhook_configs: [{{url: '{}'}}]}}]",
+        good.url(),
+        bad.url()
+    ));
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&json!(["db", "web"].map(|team| json!({"labels": {"alertname": "Down", "team": team}}))));
+    wait_for_answer(&server, "team=db", "Notified at");
+
+    let hand_over = |team: &str| server.text(&format!("/report?format=shift&filter=team%3D{team}"));
+    wait_for("chat fails", LIMIT, || hand_over("web").contains("Receivers that fail:\n- chat").then_some(()));
+    assert!(!hand_over("db").contains("chat"), "{}", hand_over("db"));
+
+    let positions = wait_for("both are in the report", LIMIT, || {
+        let report = server.text("/report");
+        let (_, table) = report.split_once("Who was notified")?;
+        table.find("<bdi>db").zip(table.find("<bdi>chat"))
+    });
+    assert!(positions.0 < positions.1);
+}
+
+#[test]
+fn status_has_the_error_of_a_failed_reload_until_one_succeeds() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook, 0));
+    let server = Server::start(dir.path(), &[]);
+
+    for (receiver, has_failed) in [("receiver: taem", true), ("receiver: team", false)] {
+        std::fs::write(dir.path().join("alertmanager.yml"), config(&hook, 0).replace("receiver: team", receiver))
+            .unwrap();
+        server.post("/-/reload", &json!({})).unwrap();
+        assert_eq!(server.text("/status").contains("undefined receiver"), has_failed);
+    }
+}

@@ -35,7 +35,7 @@ mod tests;
 
 use std::sync::{Arc, OnceLock};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, header, request::Parts};
 use hyper::body::Body as HttpBody;
@@ -80,6 +80,8 @@ pub struct Handles {
     pub metrics: Arc<Metrics>,
     /// The current configuration, which a reload replaces.
     pub config: Arc<ArcSwap<Loaded>>,
+    /// Why the last reload failed, if it did.
+    pub reload_error: Arc<ArcSwapOption<String>>,
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,
     pub dispatcher: Dispatcher,

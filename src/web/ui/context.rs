@@ -147,13 +147,18 @@ impl<'a> Context<'a> {
         self.handles.metrics.config_last_reload_successful.get() == 0
     }
 
+    pub fn reload_error(&self) -> Option<Arc<String>> {
+        self.handles.reload_error.load_full()
+    }
+
     /// Returns a warning if the last reload failed. It is for the pages that show or compare the configuration.
     pub fn failed_reload_note(&self) -> Option<Html> {
         self.reload_failed().then(|| {
             html!(
                 "<b>The last reload failed on this node.</b> It still runs the configuration that it loaded at {}. \
-                 Its log says why.",
-                self.request.time.short(self.loaded_at())
+                 <a href=\"{}#node\">Status</a> says why.",
+                self.request.time.short(self.loaded_at()),
+                self.request.to("status").build()
             )
         })
     }

@@ -15,6 +15,7 @@ mod selection;
 mod sight;
 mod wall;
 mod why;
+mod words;
 
 use std::collections::BTreeSet;
 
@@ -575,14 +576,14 @@ async fn routes_show_the_path_of_labels_and_the_week() {
     browser.post_labels(&[&[("alertname", "A"), ("team", "web")]]).await;
 
     let page = browser.page("/routes?labels=team%3Dweb+alertname%3DA").await;
-    assert!(page.contains("notifies team-web") && page.contains("on the path"), "{page}");
+    assert!(page.contains("Nobody is notified by <bdi>team-web") && page.contains("on the path"), "{page}");
     assert!(page.contains("aria-label=\"Mon: 00:00 to 24:00\"") && page.contains("mutes 1 route"));
     assert!(browser.page("/routes?labels=team").await.contains("has no value"));
 
     let fingerprint = browser.api.alerts.snapshot()[0].fingerprint();
     let why = browser.page(&format!("/why/{fingerprint}")).await;
     let tree = links(&why).into_iter().find(|link| link.contains("routes?labels=")).unwrap();
-    assert!(browser.page(&resolved("/why/x", &tree)).await.contains("notifies team-web"));
+    assert!(browser.page(&resolved("/why/x", &tree)).await.contains("Nobody is notified by <bdi>team-web"));
 
     assert_eq!(browser.get("/why/zz").await.status, 404);
     assert_eq!(browser.get("/why/0123456789abcdef").await.status, 404);

@@ -184,6 +184,13 @@ pub fn length(span: TimeDelta) -> String {
     if parts.is_empty() { "0 s".to_owned() } else { parts.join(" ") }
 }
 
+/// Formats a duration to the nearest minute, or to the second if it is shorter than 90 s: `45 s`, `1 h 30 min`.
+#[must_use]
+pub fn minutes(span: TimeDelta) -> String {
+    let seconds = span.num_seconds();
+    length(if seconds < 90 { span } else { TimeDelta::minutes((seconds + 30) / 60) })
+}
+
 /// A formatted time. It is displayed as a `<time>` element, from which the script can read the exact time.
 #[derive(Clone, Debug)]
 pub struct Moment {

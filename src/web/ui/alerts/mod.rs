@@ -73,7 +73,7 @@ struct Bar {
     field: FilterField,
     receivers: Receivers,
     /// The list's current query parameters as hidden form fields, so that submitting the filter bar preserves them.
-    /// `receiver` and `group` are left out, because they have inputs of their own.
+    /// Those that have an input of their own are left out.
     kept: Vec<(&'static str, String)>,
     /// The links to the views, each as name, URL and whether it is the current view.
     views: Vec<(&'static str, String, bool)>,
@@ -220,7 +220,7 @@ fn filter_bar(cx: &Context<'_>, query: &ListQuery) -> Bar {
     let without_terms = others.fold(request.to("alerts"), |to, (name, value)| to.with(name, &value));
 
     let mut kept = query.parameters();
-    kept.retain(|(name, _)| !matches!(*name, "receiver" | "group"));
+    kept.retain(|(name, _)| *name != "receiver" && (*name != "group" || query.view != View::Custom));
     let views = [("Groups", View::Groups), ("By route", View::Routes), ("Flat", View::Flat), ("Custom", View::Custom)];
 
     let offers_silence = request.may_write() && !filter.items.is_empty();

@@ -48,8 +48,9 @@ pub struct Overview {
     /// A text that counts the alerts whose severity has no count of its own. The overview counts only a limited number
     /// of severities separately.
     pub other_severities: Option<String>,
-    /// The count of acknowledged alerts, which are included in those that fire.
+    /// The count of acknowledged alerts among those of the title.
     pub acknowledged: Option<CountLink>,
+    /// The counts of the suppressed alerts that the title does not include.
     pub suppressed: Vec<CountLink>,
     /// The number of heartbeats (alerts that always fire) as text. They are listed, but not counted as firing.
     pub heartbeats: Option<String>,
@@ -100,13 +101,10 @@ impl Overview {
         with_facets: bool,
     ) -> Self {
         let request = cx.request;
-        let mut counts = Counts::of(matching.iter().filter(|member| !member.is_heartbeat()));
-        for member in matching.iter().filter(|member| member.alert.is_acknowledged) {
-            counts.by_severity.add(&member.alert.severity);
-        }
-
         let (heartbeats, counted): (Vec<_>, Vec<_>) =
             matching.iter().copied().filter(|member| member.is_counted(&query.filter)).partition(Member::is_heartbeat);
+
+        let by_severity: SeverityCounts = counted.iter().map(|member| &member.alert.severity).collect();
 
         let held = held::matching(cx, &query.filter);
         let title = match *query.filter.states {
@@ -122,8 +120,8 @@ impl Overview {
             count: number(n),
             text: state.word().to_owned(),
         };
-        let (acknowledged, suppressed): (Vec<_>, Vec<_>) =
-            counts.states().partition(|(state, _)| *state == AlertState::Acknowledged);
+        let acknowledged = Counts::of(&counted).states().find(|(state, _)| *state == AlertState::Acknowledged);
+        let others = Counts::of(matching.iter().filter(|member| !member.is_counted(&query.filter)));
 
         let mut headlines = full::headline(cx.memory(), cx.snapshot.now);
         headlines.push(failing::headline(request, &cx.snapshot.failing));
@@ -133,10 +131,10 @@ impl Overview {
             failing: headlines,
             title,
             scope: if counted.is_empty() { scope(cx, layout, query) } else { "" },
-            severities: severity_links(request, query, &counts.by_severity),
-            other_severities: counts.by_severity.rest(),
-            acknowledged: acknowledged.into_iter().next().map(link),
-            suppressed: suppressed.into_iter().map(link).collect(),
+            severities: severity_links(request, query, &by_severity),
+            other_severities: by_severity.rest(),
+            acknowledged: acknowledged.map(link),
+            suppressed: others.states().map(link).collect(),
             heartbeats: (!heartbeats.is_empty()).then(|| count(heartbeats.len(), "heartbeat", "heartbeats")),
             facets: if with_facets { facets(request, query, &counted) } else { Vec::new() },
             serious: [Level::Critical, Level::High].map(|level| newest(&counted, level)),

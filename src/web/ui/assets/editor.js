@@ -45,6 +45,7 @@ function offerLastValues(form) {
 
 function showPreview(preview) {
   const copyInto = (target, source) => $(target).replaceChildren(...$(source, preview).cloneNode(true).childNodes);
+  if ($('#pl-more')?.open) $('#pl-more', preview)?.setAttribute('open', '');
   $('#preview').replaceWith(preview);
   $('#ed').dispatchEvent(new CustomEvent('previewed', { detail: preview.dataset }));
   copyInto('#pn2', '#pn');
@@ -263,10 +264,12 @@ function keepOneLength(form) {
   });
 }
 
-// Updates the end from the start and the last chosen duration, unless the end was typed or came with the form.
+// Updates the end from the start and the last chosen duration. An end that was typed or came with the form is `own`: it
+// does not follow the start, and comes back when "exact" is chosen again.
 function keepEndCurrent(form) {
   const { sa: start, ea: end } = form.elements;
   let length = $('[name=d]:checked')?.dataset ?? {}, computed = $('[name=d][value=x]').checked ? null : end.defaultValue;
+  let own = computed === null ? end.value : null;
   // Only the server parses a typed duration. `before` keeps the earlier end, to restore it when the field is emptied.
   let before = null;
   form.addEventListener('previewed', ({ detail }) => {
@@ -286,7 +289,9 @@ function keepEndCurrent(form) {
     before = null;
   });
   form.addEventListener('input', ({ target }) => {
-    if (target === end) computed = null;
+    if (target === end) own = end.value;
+    if (own !== null && target.matches('[name=d][value=x]')) end.value = own;
+    if (own !== null && target.matches('#ea, [name=d]')) computed = target.dataset.ends ? end.value : null;
     if (end.value !== computed || !target.matches('#sa, [name=d]')) return;
     if (target.dataset.ends) length = target.dataset;
     if (!length.ends) return;

@@ -12,7 +12,10 @@ const at = path => new URL(root + path, location.href);
 const store = { get: k => { try { return localStorage.getItem(k); } catch { return null; } }, set: (k, v) => { try { localStorage.setItem(k, v); } catch { /* private mode */ } } };
 const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
-async function fragment(url) {
+async function fragment(address) {
+  // The page's zone, and not that of the cookies, which another tab may have changed: the footer names only one.
+  const url = new URL(address, location.href);
+  url.searchParams.set('tz', $('[data-zone]').dataset.zone);
   const answer = await fetch(url, { headers: { Accept: 'text/html' }, redirect: 'manual', signal: AbortSignal.timeout(30000) });
   // A sign-on proxy refuses an expired session, or redirects it to its login page.
   const isSignedOut = answer.type === 'opaqueredirect' || [401, 403].includes(answer.status);
@@ -42,7 +45,6 @@ function fromOldHash(hash) {
   return path + (now.size ? '?' + now : '');
 }
 function followOldHash() { const to = fromOldHash(location.hash); if (to) location.replace(at(to)); return !!to; }
-followOldHash();
 addEventListener('hashchange', followOldHash);
 
 // ---- 2. times: the server writes them in the user's zone, which only the browser knows; one click shows UTC ----
@@ -54,6 +56,7 @@ if (cookie('carillon_tz') !== zone) {
   // Reload once to show the page in the right zone, but not in the editor, where input would be lost.
   if (cookie('carillon_tz') === zone && !cookie('carillon_zone') && zone !== zoneLink?.dataset.zone && !$('#ed') && !location.hash) location.reload();
 }
+followOldHash(); // only now, so that the next page is requested with the cookie
 if ($('#ed')) zoneLink.hidden = true; // what was typed would be lost
 else if (zone !== 'UTC') {
   const isUtc = zoneLink.dataset.zone === 'UTC';
@@ -161,8 +164,9 @@ async function loadRows(group) {
     applyFold(group);
     dispatchEvent(new Event('rowsloaded'));
     restore();
-  } catch {
-    placeholder.append(' not answered; try the link');
+  } catch (error) {
+    if (error.message === '404') placeholder.replaceChildren('This group is gone.');
+    else placeholder.append(' not answered; try the link');
   }
   clearTimeout(slow);
 }

@@ -24,7 +24,9 @@ function setUpFolding() {
 
 function setUpCopyLink(view) {
   const button = $('[data-copy-link]'), externalUrl = button.dataset.copyLink;
-  button.addEventListener('click', () => copyFor(button, externalUrl ? `${externalUrl}/alerts${view.search}` : view.href));
+  const page = new URL(view), after = new URLSearchParams(location.search).get('after');
+  if (after) page.searchParams.set('after', after);
+  button.addEventListener('click', () => copyFor(button, externalUrl ? `${externalUrl}/alerts${page.search}` : page.href));
 }
 
 /** Sets up the saved view, to which the start page redirects. The Alerts tab always shows everything. */

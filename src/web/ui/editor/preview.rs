@@ -23,11 +23,14 @@ use crate::{
         severities::{SeverityCounts, level_icon},
         shared::{distinct::Names, forecast::Forecast, receivers, silence_text::silence_summary},
         snapshot::{ShownAlert, Snapshot},
+        times::minutes,
     },
 };
 
-/// The maximum number of alerts that the preview lists.
+/// The maximum number of alerts that the preview lists openly.
 const SHOWN: usize = 8;
+/// The maximum number of matching alerts for which the others are in a fold. Beyond it, a link leads to them.
+const FOLDED_MAX: usize = 200;
 
 /// The preview of the editor's form, for `preview.html`.
 #[derive(Default)]
@@ -38,7 +41,12 @@ pub struct Preview {
     pub already: Option<Html>,
     /// The listed alerts, each as severity icon, name and distinguishing labels.
     pub alerts: Vec<(Html, Html, Html)>,
+    /// A text that counts the alerts after the first [`SHOWN`].
     pub more: Option<String>,
+    /// Those further alerts, unless there are too many.
+    pub folded: Vec<(Html, Html, Html)>,
+    /// The URL of the list of all matching alerts. `None` if no filter selects exactly those.
+    pub list: Option<String>,
     pub receivers: Html,
     pub end: Html,
     /// A short text on when the silence ends, which is shown beside the save button.
@@ -112,6 +120,7 @@ impl Preview {
 
         preview.effects = lines.0.iter().map(|line| line.effect.clone()).collect();
         preview.count(cx, &tally, own);
+        preview.list = list_url(request, lines, &compiled);
         preview.predict(cx, dispatcher, &tally, times, own);
         preview.warn(snapshot, &tally, lines, &compiled);
         preview
@@ -156,10 +165,11 @@ impl Preview {
             self.already = Some(html!("{} already silenced, by <a href=\"{}\">{}</a>.", are, href, words));
         }
 
-        let shown = tally.matching.iter().take(SHOWN);
+        let shown = tally.matching.iter().take(if n > FOLDED_MAX { SHOWN } else { n });
         let labels: Vec<&Labels> = shown.clone().map(|alert| alert.labels()).collect();
         let names = Names::among(&labels);
         self.alerts = shown.map(|alert| listed(alert, &names)).collect();
+        self.folded = self.alerts.split_off(n.min(SHOWN));
         self.more = (n > SHOWN).then(|| format!("and {} more", number(n - SHOWN)));
 
         if let Some(names) = receivers::of_alerts(snapshot, &tally.matching) {
@@ -200,11 +210,12 @@ impl Preview {
         let time = &request.time;
         let start = start.filter(|start| *start > time.now);
 
-        let begins = start.map(|start| html!("Begins <b>{}</b>, in {}. ", time.short(start), time.until(start)));
-        let long = crate::web::ui::times::span(end - start.unwrap_or(time.now));
+        let begins =
+            start.map(|start| html!("Begins <b>{}</b>, in {}. ", time.short(start), minutes(start - time.now)));
+        let long = minutes(end - start.unwrap_or(time.now));
         self.end_short = html!("{}, until {}", long, time.short(end));
         let ends = if schedule.is_some() { "This time it ends" } else { "Ends" };
-        self.end = html!("{}{} <b>{}</b>, in {}.", begins, ends, time.short(end), time.until(end));
+        self.end = html!("{}{} <b>{}</b>, in {}.", begins, ends, time.short(end), minutes(end - time.now));
 
         if let Some(schedule) = schedule {
             self.end_short = Html::of(Shown(&schedule.describe()));
@@ -342,6 +353,16 @@ fn compile(lines: &mut Lines, mode: ParseMode) -> Vec<Option<Matcher>> {
         }
     }
     compiled
+}
+
+/// Returns the URL of the list that the ticked `lines` filter. `None` if one limits the label names, as no filter can.
+fn list_url(request: &PageRequest, lines: &Lines, compiled: &[Option<Matcher>]) -> Option<String> {
+    if lines.chosen().any(Line::limits_label_names) {
+        return None;
+    }
+
+    let chosen = lines.0.iter().zip(compiled).filter(|(line, _)| line.on).filter_map(|(_, matcher)| matcher.as_ref());
+    Some(chosen.fold(request.to("alerts"), |to, matcher| to.with("filter", &matcher.to_string())).build())
 }
 
 fn listed<'l>(alert: &'l ShownAlert, names: &Names<'l>) -> (Html, Html, Html) {

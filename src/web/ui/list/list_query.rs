@@ -12,6 +12,9 @@ use crate::{
     },
 };
 
+/// The label by which [`View::Custom`] groups until the user chooses others.
+const GROUP_BY: &str = "alertname";
+
 /// How the list is laid out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
@@ -152,7 +155,7 @@ impl ListQuery {
         };
 
         // As in Alertmanager's pages, the default is `alertname` and an empty value means no grouping.
-        let names = parameters.last("group").unwrap_or("alertname").split(',').map(str::trim);
+        let names = parameters.last("group").unwrap_or(GROUP_BY).split(',').map(str::trim);
         let confirmed = if parameters.text("done") == Some("created") { parameters.text("id") } else { None };
 
         ListQuery {
@@ -175,7 +178,8 @@ impl ListQuery {
         all.extend(self.filter.states.iter().map(|state| ("state", state.id().to_owned())));
 
         all.extend(self.view.id().map(|id| ("view", id.to_owned())));
-        if self.view == View::Custom {
+        // Other views carry the chosen labels too, for the way back.
+        if self.view == View::Custom || self.group_by != [GROUP_BY] {
             all.push(("group", self.group_by.join(",")));
         }
         all.extend(self.sort.id().map(|id| ("sort", id.to_owned())));

@@ -14,6 +14,7 @@ use super::{
     deliveries,
     folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
+    list_query::View,
     texts::RowText,
     title::{self, LabelChooser},
     writer::RowWriter,
@@ -238,13 +239,24 @@ impl RowWriter<'_> {
 
     /// Returns the URL and text of the link to the table view of `group`, of which `beyond` alerts have no row.
     pub fn link_to_table(&self, group: &ListGroup<'_>, beyond: usize) -> (String, String) {
+        let text =
+            if beyond == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(beyond)) };
         let mut url = self.query.here(self.request).with("view", "flat");
-        for (name, value) in group.labels.iter() {
+        let Some(first) = group.members.first() else { return (url.build(), text) };
+        let is_custom = self.query.view == View::Custom;
+
+        // A grouping label that the alerts lack sets them apart from other groups too.
+        let names = if is_custom { &self.query.group_by } else { &first.group.info.route.group_by };
+        let is_absent = |name: &&String| group.members.iter().all(|member| member.alert.labels().get(name).is_none());
+        let absent = names.iter().filter(is_absent).map(|name| (name.as_str(), ""));
+        for (name, value) in group.labels.iter().chain(absent) {
             url = url.with("filter", &matcher_text(MatchOp::Equal, name, value));
         }
 
-        let text =
-            if beyond == 0 { "as a table".to_owned() } else { format!("and {} more, as a table", number(beyond)) };
+        let is_of_one_route = !is_custom && group.id == first.group.id;
+        if is_of_one_route {
+            url = url.with("receiver", &regex::escape(&first.group.info.receiver.name));
+        }
         (url.build(), text)
     }
 

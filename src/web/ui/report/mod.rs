@@ -3,7 +3,7 @@
 mod chart;
 mod shift;
 
-use std::collections::HashMap;
+use std::{cmp::Reverse, collections::HashMap};
 
 use askama::Template;
 use chrono::TimeDelta;
@@ -194,6 +194,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
 
     let mut shadow = cx.shadow().map(|log| log.compare(&search.query, &report_options, now));
     shorten_integrations(cx, &mut report, shadow.as_mut());
+    report.receivers.sort_by_key(|row| Reverse(row.firing));
     let tallies = shadow.as_ref().map_or(&[][..], |shadow| shadow.receivers.as_slice());
     let paging = |id, items| Paging { request: cx.request, path: "report", id, items };
 

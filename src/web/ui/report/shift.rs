@@ -94,6 +94,11 @@ fn failing_receivers<'f>(
     }
     for group in snapshot.groups.iter().filter(|group| filter.matches_group(group)) {
         let Some(failure) = &group.failure else { continue };
+        let mut alerts = group.members.iter().filter_map(|index| snapshot.alerts.get(*index));
+        if !filter.items.is_empty() && !alerts.any(|alert| filter.matches(alert)) {
+            continue;
+        }
+
         let name = &*group.info.receiver.name;
         lines.insert(name, format!("{name}: {}", cut(failure.error.as_deref().unwrap_or("no answer"), 120)));
     }
@@ -140,11 +145,13 @@ fn alerts_for_people<'s>(snapshot: &'s Snapshot, filter: &Filter) -> Vec<&'s Sho
 fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], options: &ReportOptions) {
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
+    let mut muted = BTreeMap::new();
     for &alert in alerts {
         let kind = (&alert.severity, alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
             Some(silence) => taken.entry((kind, &silence.created_by)).or_insert((alert, silence, 0)).2 += 1,
             None if alert.state() == AlertState::Active => open.entry(kind).or_insert((alert, 0)).1 += 1,
+            None if alert.state() == AlertState::Muted => muted.entry(kind).or_insert((alert, 0)).1 += 1,
             None => {}
         }
     }
@@ -158,10 +165,13 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
     let taken_max =
         taken.keys().filter(|((severity, ..), _)| severity.level().is_serious()).count().max(ALERT_LINES_MAX);
 
-    let open = open.into_values().map(|(alert, n)| {
+    let line = |(alert, n): (&ShownAlert, usize)| {
         format!("{} ({}), since {}", named(alert, n), alert.severity.word(), options.time(alert.starts_at))
-    });
-    section(out, "Firing, and nobody is on it", open.collect(), open_max);
+    };
+    section(out, "Firing, and nobody is on it", open.into_values().map(line).collect(), open_max);
+    if !muted.is_empty() {
+        section(out, "Muted by time", muted.into_values().map(line).collect(), ALERT_LINES_MAX);
+    }
 
     let taken = taken.into_values().map(|(alert, silence, n)| {
         let note = note_of(silence).map(|note| format!(" ({})", cut(note, 120))).unwrap_or_default();

@@ -92,6 +92,7 @@ impl Listed {
 /// A route that the entered labels match, with its receiver and its settings.
 struct End {
     receiver: Html,
+    has_integrations: bool,
     /// Whether a time interval mutes the route now.
     is_muted: bool,
     facts: Vec<(&'static str, Html)>,
@@ -117,10 +118,12 @@ struct Day {
 /// The template data for drawing one route of the routing tree, including its already rendered children.
 #[derive(Template)]
 #[template(path = "route.html")]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 struct Branch<'r> {
     route: &'r Route,
     is_root: bool,
     is_end: bool,
+    has_integrations: bool,
     is_on_path: bool,
     matchers: Html,
     facts: Vec<Html>,
@@ -187,7 +190,7 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         layout: cx.layout(Tab::Routes, "Routes"),
         failed_reload: cx.failed_reload_note(),
         labels: text,
-        understood: join(labels.iter().flat_map(Labels::iter).map(|(name, value)| Html::of(label(name, value))), " "),
+        understood: join(labels.iter().flat_map(Labels::iter).map(quoted_label), " "),
         error,
         tree: out,
         listed,
@@ -198,6 +201,16 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher) -> Answer {
         now: request.time.local(request.time.now).format("%a %H:%M").to_string(),
     };
     render(StatusCode::OK, &page)
+}
+
+/// Shows a label with its value in quotes, which tell what was read as the value: `team==db` gives `team="=db"`.
+fn quoted_label((name, value): (&str, &str)) -> Html {
+    let escaped = value.replace('\\', "\\\\").replace('"', "\\\"");
+    Html::of(label(name, &format!("\"{escaped}\"")))
+}
+
+fn has_integrations(config: &Config, route: &Route) -> bool {
+    config.receiver(&route.receiver).is_some_and(|receiver| !receiver.integrations.is_empty())
 }
 
 fn side(matchers: &[Matcher]) -> Html {
@@ -228,6 +241,7 @@ impl Tree<'_> {
             route,
             is_root: parent.is_none(),
             is_end,
+            has_integrations: is_end && has_integrations(self.config, route),
             is_on_path,
             matchers: join(route.matchers.iter().map(matcher), " "),
             facts: self.facts(route, parent, index),
@@ -294,7 +308,7 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
     });
     let integrations = integrations
         .filter(|names| !names.is_empty())
-        .unwrap_or_else(|| "nothing: this receiver notifies nobody".to_owned());
+        .unwrap_or_else(|| "nothing: this receiver has no integration".to_owned());
 
     let mut facts = vec![
         ("by", Html::of(integrations)),
@@ -340,7 +354,12 @@ fn end(route: &Route, labels: Option<&Labels>, cx: &Context<'_>) -> End {
         ));
     }
 
-    End { receiver: bdi(&route.receiver), is_muted: is_muted(cx.config, route, cx.request.time.now), facts }
+    End {
+        receiver: bdi(&route.receiver),
+        has_integrations: has_integrations(cx.config, route),
+        is_muted: is_muted(cx.config, route, cx.request.time.now),
+        facts,
+    }
 }
 
 /// Builds the calendar of `interval` for this week, from Monday on and in the user's time zone.

@@ -1,7 +1,7 @@
 //! How annotations are shown: as a summary, as buttons, or as text with links.
 
 use crate::{
-    alert::Labels,
+    alert::{Labels, naming::is_internal},
     web::ui::html::{Html, Linked, Shown, cut, html, sole_url},
 };
 
@@ -34,7 +34,9 @@ pub fn split_annotations(annotations: &Labels) -> (Vec<(&'static str, String)>, 
 /// The annotation that best summarizes an alert.
 pub fn summary(annotations: &Labels) -> String {
     let named = ["summary", "message", "description", "title"].into_iter().find_map(|name| annotations.get(name));
-    let text = named.or_else(|| annotations.iter().next().map(|(_, value)| value)).unwrap_or_default();
+    let text = named
+        .or_else(|| annotations.iter().find(|(name, _)| !is_internal(name)).map(|(_, value)| value))
+        .unwrap_or_default();
     text.trim().to_owned()
 }
 

@@ -14,8 +14,11 @@ use super::{
     layout::{Layout, Tab},
     node_names::node_name,
     response::{plain, render},
-    shared::{paging::Paging, search::gaps},
-    times::{LocalTime, Moment},
+    shared::{
+        paging::Paging,
+        search::{gaps, name_missing_nodes},
+    },
+    times::Moment,
 };
 use crate::{
     base::{
@@ -87,7 +90,9 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
     }
 
     let now = request.time.now;
-    let history = MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+    let mut history =
+        MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+    name_missing_nodes(cx, &mut history);
     let gaps = gaps(&request.time, &history);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =
         node.flags.iter().cloned().partition(|flag| flag.is_default);
@@ -145,7 +150,8 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
 }
 
 /// Describes whether the running configuration is that of the file, and when it was loaded.
-fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
+fn configuration(cx: &Context<'_>, metrics: &Metrics) -> Html {
+    let time = &cx.request.time;
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| time.clock(at));
 
@@ -155,9 +161,10 @@ fn configuration(metrics: &Metrics, time: &LocalTime) -> Html {
         html!("{}{}", state, loaded.map(|at| html!(" {}", at)))
     } else {
         html!(
-            "{} The configuration{} is still in use. The log says why the reload failed.",
+            "{} The configuration{} is still in use.{}",
             tag("crit", "fail", "reload failed"),
-            loaded.map(|at| html!(" of {}", at))
+            loaded.map(|at| html!(" of {}", at)),
+            cx.reload_error().map(|error| html!("<br><code>{}</code>", html::Prose(&html::cut(&error, 1000))))
         )
     }
 }
@@ -203,7 +210,7 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
             ),
         ),
         ("up since", html!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at))),
-        ("configuration", configuration(metrics, time)),
+        ("configuration", configuration(cx, metrics)),
         ("disk", disk(metrics)),
         (
             "alerts",

@@ -44,7 +44,8 @@ pub struct Row {
     pub integration: Html,
     pub outcome: Html,
     pub spark: Html,
-    pub sent: String,
+    /// The notifications with a firing alert, which is what Report counts as sent, and the others.
+    pub sent: Html,
     pub slowest: String,
     pub last: Html,
 }
@@ -71,6 +72,8 @@ enum Record {
 /// The attempts of one integration in the last day.
 struct Attempts {
     sent: [usize; SLOTS],
+    /// How many of the sent notifications had only resolved alerts.
+    resolved: usize,
     failed: [usize; SLOTS],
     took: Vec<std::time::Duration>,
     /// The time of the newest attempt, and its error if it failed.
@@ -87,6 +90,7 @@ impl Default for Attempts {
     fn default() -> Self {
         Attempts {
             sent: [0; SLOTS],
+            resolved: 0,
             failed: [0; SLOTS],
             took: Vec::new(),
             last: None,
@@ -175,6 +179,7 @@ fn attempts(history: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
     for notified in &history.notifications {
         let entry = all.entry(key(&notified.target)).or_default();
         entry.sent[slot_of(now, notified.at)] += 1;
+        entry.resolved += usize::from(!notified.is_firing);
         entry.took.extend(notified.took);
         entry.last = Some((notified.at, None));
         entry.degradations.extend(notified.degradation.clone().map(|degradation| (notified.at, degradation)));
@@ -264,7 +269,9 @@ fn part_of(mut listed: Vec<Listed<'_>>, record: Record, request: &PageRequest) -
 
 fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) -> Row {
     let attempts = listed.attempts;
-    let sent: usize = attempts.sent.iter().sum();
+    let firing = attempts.sent.iter().sum::<usize>() - attempts.resolved;
+    let resolved = (attempts.resolved > 0)
+        .then(|| html!(" <span class=\"dim s\">and {} resolved</span>", number(attempts.resolved)));
 
     let mut times = attempts.took.clone();
     times.sort_unstable();
@@ -276,7 +283,7 @@ fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) ->
         integration: Html::of(Shown(&listed.name)),
         outcome: attempts.outcome(record),
         spark: spark(attempts),
-        sent: number(sent),
+        sent: html!("{}{}", number(firing), resolved),
         slowest: slowest.unwrap_or_default(),
         last: attempts.last_answer(record, time),
     }

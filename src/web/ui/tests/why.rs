@@ -3,7 +3,10 @@
 use serde_json::Value;
 
 use super::*;
-use crate::{alert::Labels, web::api::testing::api};
+use crate::{
+    alert::Labels,
+    web::{api::testing::api, ui::testing::unescaped},
+};
 
 const RECEIVERS: &str = "receivers: [{name: chat}, {name: pager}, {name: mail}]";
 
@@ -127,11 +130,19 @@ async fn routes_show_the_labels_that_they_have_read_and_a_route_that_is_muted_no
     let browser = Browser::new();
     let headline = async |labels: &str| {
         let page = browser.page(&format!("/routes?labels={}", escaped(labels))).await;
-        list::texts(&page.replace("<br>", " "), "note", "</p>")
+        Vec::from_iter(list::texts(&page.replace("<br>", " "), "note", "</p>").iter().map(|text| unescaped(text)))
     };
 
-    assert_eq!(headline("Down{team='web'}").await, ["Goes to team-web. Read as alertname=Down team=web"]);
-    assert_eq!(headline("team=night").await, ["Goes to default (muted by time now). Read as team=night"]);
+    assert_eq!(
+        headline("Down{team='web'}").await,
+        [r#"Goes to team-web (nobody is notified). Read as alertname="Down" team="web""#]
+    );
+    assert_eq!(
+        headline("team=night").await,
+        [r#"Goes to default (muted by time now) (nobody is notified). Read as team="night""#]
+    );
+    assert!(headline("team==web").await[0].ends_with(r#"Read as team="=web""#));
+    assert!(headline(r#"path="C:\\new \"x\"""#).await[0].ends_with(r#"Read as path="C:\\new \"x\"""#));
     assert_eq!(headline("team=~web").await, [""; 0]);
 }
 
