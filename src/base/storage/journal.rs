@@ -279,7 +279,11 @@ impl Unwritten {
             return;
         }
 
-        let bytes = changes.iter().map(|(key, value)| key.len() + queue::value_size(value)).sum::<usize>();
+        let size_of = |value: &Value| match value {
+            Value::Record(record) => record.bytes_min(),
+            other => queue::value_size(other),
+        };
+        let bytes = changes.iter().map(|(key, value)| key.len() + size_of(value)).sum::<usize>();
         self.bytes += bytes;
         if bytes > FRAME_BYTES_MAX || self.bytes > JOURNAL_BYTES {
             *self = Unwritten { has_overflowed: true, ..Unwritten::default() };

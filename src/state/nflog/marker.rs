@@ -196,7 +196,7 @@ mod tests {
         marker.log_count = 1;
 
         let log = open(disk.clone());
-        log.store.write_unwatched(Table::Log, vec![change(&key, &marker)]);
+        log.store.write_unwatched(Table::Log, vec![change(&key, &marker.clone().into())]);
         log.store.close().await.unwrap();
 
         records.remove(0);

@@ -31,7 +31,7 @@ use crate::base::{
     clock::{Clock, Time},
     metrics::Metrics,
     storage::{
-        Changes, DATABASE, Durable, OpenError, Store, Table, Value,
+        Changes, DATABASE, Durable, OpenError, Record, Store, Table, Value,
         snapshot::{self, SnapshotError, Stored},
     },
 };
@@ -63,6 +63,10 @@ const SNAPSHOT: &str = "nflog";
 /// The maximum number of alerts in one record for peers. A larger entry is sent in several parts, each of at most 4
 /// MiB.
 const PART_ALERTS_MAX: usize = 20_000;
+/// An entry with at most this many alerts is encoded when it is queued for the disk.
+const ENCODED_AT_ONCE_MAX: usize = 32;
+/// The fewest bytes that one alert takes in an encoded entry.
+const ENCODED_HISTORY_BYTES_MIN: usize = 12;
 /// The estimated number of bytes that an entry takes in memory, apart from its group key and its alerts.
 const ENTRY_BYTES: usize = 600;
 /// The estimated number of bytes that each alert of an entry takes in memory.
@@ -192,9 +196,10 @@ impl Nflog {
                 }
             }
 
+            let joined = Arc::new(joined);
             changes.push(change(&key, &joined));
             self.update_digest(&key, &joined);
-            entries.insert(names.share(key), Arc::new(joined));
+            entries.insert(names.share(key), joined);
         }
 
         if !changes.is_empty() {
@@ -299,6 +304,8 @@ impl Nflog {
             }
         } else if let Value::Bytes(bytes) = &value {
             self.outbox.push(Kind::Log, &store_key, || bytes.to_vec());
+        } else {
+            self.outbox.push(Kind::Log, &store_key, || Nflog::encode(key, &entry));
         }
 
         self.update_digest(key, &entry);
@@ -493,7 +500,7 @@ impl Nflog {
         })?;
 
         if let Some((key, entry)) = marker {
-            self.store.write_unwatched(Table::Log, vec![change(&key, &entry)]);
+            self.store.write_unwatched(Table::Log, vec![change(&key, &Arc::new(entry))]);
         }
 
         self.metrics.nflog_snapshot_size_bytes.set(i64::try_from(size).unwrap_or(i64::MAX));
@@ -558,8 +565,32 @@ fn to_entry(read: Read, before: Option<&LogEntry>) -> LogEntry {
     }
 }
 
-fn change(key: &LogKey, entry: &LogEntry) -> (Box<[u8]>, Value) {
-    (wire::store_key(key), Value::Bytes(wire::message(key, entry).encode_to_vec().into()))
+/// Returns the write that stores `entry`. A large entry is encoded only when it is written. Its encoding is several
+/// times its size in memory, and an alert storm can queue one for each group and integration faster than a disk writes.
+fn change(key: &LogKey, entry: &Arc<LogEntry>) -> (Box<[u8]>, Value) {
+    let value = if entry.histories().len() <= ENCODED_AT_ONCE_MAX {
+        Value::Bytes(Nflog::encode(key, entry).into())
+    } else {
+        Value::Record(Arc::new(Unencoded { key: key.clone(), entry: Arc::clone(entry) }))
+    };
+    (wire::store_key(key), value)
+}
+
+/// A log entry in the store's queue, which shares its memory with the log.
+struct Unencoded {
+    key: LogKey,
+    entry: Arc<LogEntry>,
+}
+
+impl Record for Unencoded {
+    fn encode(&self, out: &mut Vec<u8>) {
+        // A `Vec` always has room.
+        let _ = wire::message(&self.key, &self.entry).encode(out);
+    }
+
+    fn bytes_min(&self) -> usize {
+        self.entry.histories().len() * ENCODED_HISTORY_BYTES_MIN
+    }
 }
 
 /// Interns the names of receivers and integrations, which repeat in thousands of log keys.

@@ -142,9 +142,10 @@ impl Nflog {
         }
 
         let stored = if let Some(after) = after {
+            let after = Arc::new(after);
             let stored = change(key, &after);
             self.update_digest(key, &after);
-            entries.insert(key.clone(), Arc::new(after));
+            entries.insert(key.clone(), after);
             stored
         } else {
             let name = wire::store_key(key);

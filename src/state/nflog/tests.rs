@@ -426,6 +426,22 @@ mod on_a_store {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_large_entry_waits_for_the_disk_without_a_copy_and_is_read_back_whole() {
+        // The first fits into the journal, and the second does not.
+        for alerts in [100, 12_000] {
+            let disk = MemoryDisk::new();
+            let log = open(&disk).unwrap();
+            let (entry, durable) = log.record(&key(), &of_many(900, 0..alerts, true));
+            let (_, Value::Record(record)) = change(&key(), &entry) else { panic!("it is encoded") };
+            assert!(record.bytes_min() <= Nflog::encode(&key(), &entry).len());
+
+            durable.await.unwrap();
+            log.store.close().await.unwrap();
+            assert!(open(&disk).unwrap().peek(&key()) == Some(entry));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn past_alerts_are_forgotten_and_a_peer_does_not_bring_them_back() {
         let log = open(&MemoryDisk::new()).unwrap();
         drop(log.record(&key(), &of_many(0, 0..2000, false)));
