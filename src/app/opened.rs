@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use super::{Env, Machine, StartError, State, cluster_setup, hostname};
 use crate::{
     base::storage::{Background, Disk, SmallFiles, Store, WriterMode},
-    cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts},
+    cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts, MemoryBudget},
     config::server_flags::Options,
     history::decision_log::{Decisions, DecisionsConfig, Reader},
     pipeline::{
@@ -110,7 +110,8 @@ impl Opened {
         let Some(member) = &self.member else { return Ok(None) };
         let Some(cluster) = &self.env.options.cluster else { return Ok(None) };
         let web_file = self.env.options.web.config_file.clone();
-        Ok(Some(cluster_setup::config(cluster, web_file, &member.identity, Arc::clone(&member.files))?))
+        let config = cluster_setup::config(cluster, web_file, &member.identity, Arc::clone(&member.files))?;
+        Ok(Some(ClusterConfig { memory: MemoryBudget(self.env.memory.alerts), ..config }))
     }
 
     /// Does a dry run of [`Opened::join_cluster`], without listening. Returns the address that the node would

@@ -2,7 +2,7 @@
 //! has received, to recognize duplicates. No I/O.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
@@ -97,24 +97,41 @@ impl Outgoing {
 }
 
 /// Deduplicates the requests and one-way messages from peers, which can arrive over both UDP and TCP.
-#[derive(Default)]
 pub(super) struct Incoming {
-    known: BTreeMap<(String, u64), Option<Option<Bytes>>>,
-    order: std::collections::VecDeque<(Instant, (String, u64))>,
+    known: BTreeMap<RequestId, Option<Option<Bytes>>>,
+    order: VecDeque<(Instant, RequestId)>,
+    /// The requests whose answers are kept, oldest first, each with the size of its answer.
+    kept: VecDeque<(RequestId, usize)>,
+    kept_bytes: usize,
+    kept_bytes_max: usize,
 }
+
+/// The name of a request's sender, and the request's nonce.
+type RequestId = (String, u64);
 
 /// Whether a request from a peer is new or a duplicate.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Seen {
     /// The request has not been seen before, and must be handled.
     New,
-    /// The request is a duplicate of one that is still being handled. The answer will be sent when it is ready.
+    /// The request is a duplicate of one that is still being handled, and whose answer will be sent when it is ready.
+    /// Or its answer was sent, and is no longer kept.
     Running,
     /// The request is a duplicate of one that was answered. The value is that answer, to be sent again.
     Answered(Option<Bytes>),
 }
 
 impl Incoming {
+    pub fn new(kept_bytes_max: usize) -> Self {
+        Incoming {
+            known: BTreeMap::new(),
+            order: VecDeque::new(),
+            kept: VecDeque::new(),
+            kept_bytes: 0,
+            kept_bytes_max,
+        }
+    }
+
     pub fn receive(&mut self, from: &str, nonce: u64, now: Instant) -> Seen {
         let id = (from.to_owned(), nonce);
         match self.known.get(&id) {
@@ -139,12 +156,34 @@ impl Incoming {
         }
 
         shrink!(self.order);
+        self.drop_answers();
     }
 
     pub fn answered(&mut self, from: &str, nonce: u64, answer: Option<Bytes>) {
-        if let Some(known) = self.known.get_mut(&(from.to_owned(), nonce)) {
-            *known = Some(answer);
+        let id = (from.to_owned(), nonce);
+        let Some(known) = self.known.get_mut(&id) else { return };
+
+        if let Some(answer) = &answer {
+            self.kept_bytes += answer.len();
+            self.kept.push_back((id, answer.len()));
         }
+        *known = Some(answer);
+        self.drop_answers();
+    }
+
+    /// Drops the oldest answers while they take too much memory, or their requests are forgotten. An answer carries
+    /// the alerts that the asker lacks, which in an alert storm are megabytes each time.
+    fn drop_answers(&mut self) {
+        while let Some((id, bytes)) =
+            self.kept.pop_front_if(|(id, _)| self.kept_bytes > self.kept_bytes_max || !self.known.contains_key(id))
+        {
+            self.kept_bytes -= bytes;
+            if let Some(known) = self.known.get_mut(&id) {
+                *known = None;
+            }
+        }
+
+        shrink!(self.kept);
     }
 }
 
@@ -176,7 +215,7 @@ mod tests {
     #[test]
     fn a_duplicate_question_is_handled_once() {
         let now = Instant::now();
-        let mut incoming = Incoming::default();
+        let mut incoming = Incoming::new(1000);
         assert_eq!(incoming.receive("a", 1, now), Seen::New);
         assert_eq!(incoming.receive("a", 1, now), Seen::Running);
 
@@ -185,6 +224,21 @@ mod tests {
         assert_eq!(incoming.receive("b", 1, now), Seen::New);
 
         incoming.forget_old(now + 2 * DEDUP_WINDOW);
-        assert!(incoming.known.is_empty());
+        assert!(incoming.known.is_empty() && incoming.kept_bytes == 0);
+    }
+
+    #[test]
+    fn old_answers_give_way_to_new_ones_and_their_questions_are_not_handled_again() {
+        let now = Instant::now();
+        let answer = Bytes::from(vec![0; 400]);
+        let mut incoming = Incoming::new(1000);
+        for nonce in 0..100 {
+            incoming.receive("a", nonce, now);
+            incoming.answered("a", nonce, Some(answer.clone()));
+        }
+
+        assert_eq!(incoming.known.values().flatten().count(), 2);
+        assert_eq!(incoming.receive("a", 97, now), Seen::Running);
+        assert_eq!(incoming.receive("a", 98, now), Seen::Answered(Some(answer)));
     }
 }

@@ -23,7 +23,6 @@ pub(super) const RESEND_AFTER: Duration = Duration::from_secs(1);
 const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) const BATCH_BYTES_MAX: usize = 256 << 10;
 const LOG_DELTAS_MAX: usize = 20_000;
-const LOG_BYTES_MAX: usize = 32 << 20;
 const ACK_WORDS_MAX: usize = 16;
 /// The maximum number of sequence numbers that are remembered per peer for changed records that were received or
 /// acknowledged out of order.
@@ -39,11 +38,12 @@ pub(super) struct Log {
     /// Finds the sequence number of a record's unacknowledged change, by the record's kind and the hash of its key.
     by_key: BTreeMap<(Kind, u64), u64>,
     bytes: usize,
+    bytes_max: usize,
 }
 
 impl Log {
-    pub fn new(origin: u64) -> Self {
-        Log { origin, newest: 0, pending: BTreeMap::new(), by_key: BTreeMap::new(), bytes: 0 }
+    pub fn new(origin: u64, bytes_max: usize) -> Self {
+        Log { origin, newest: 0, pending: BTreeMap::new(), by_key: BTreeMap::new(), bytes: 0, bytes_max }
     }
 
     /// Stores a changed record as a numbered *delta* that awaits the peers' acknowledgements, replacing an older delta
@@ -59,7 +59,7 @@ impl Log {
         self.pending.insert(delta.number, (delta.clone(), now));
 
         let mut dropped = false;
-        while self.pending.len() > LOG_DELTAS_MAX || self.bytes > LOG_BYTES_MAX {
+        while self.pending.len() > LOG_DELTAS_MAX || self.bytes > self.bytes_max {
             let Some(oldest) = self.pending.keys().next().copied() else { break };
             self.remove(oldest);
             dropped = true;
@@ -285,7 +285,7 @@ mod tests {
     use super::*;
 
     fn log_of(count: u64, now: Instant) -> Log {
-        let mut log = Log::new(1);
+        let mut log = Log::new(1, 1 << 20);
         for key in 0..count {
             log.add(0, key, 1, Bytes::from_static(b"record"), now);
         }
@@ -327,6 +327,14 @@ mod tests {
         let log = log_of(LOG_DELTAS_MAX as u64 + 50, Instant::now());
         assert_eq!(log.pending.len(), LOG_DELTAS_MAX);
         assert_eq!(log.by_key.len(), LOG_DELTAS_MAX);
+    }
+
+    #[test]
+    fn a_log_of_large_deltas_drops_the_oldest_at_its_limit_of_bytes() {
+        let mut log = Log::new(1, 2500);
+        let dropped = [1, 2, 3].map(|key| log.add(0, key, 1, vec![0; 1000].into(), Instant::now()).1);
+        assert_eq!(dropped, [false, false, true]);
+        assert_eq!((log.bytes, Vec::from_iter(log.pending.into_keys())), (2000, vec![2, 3]));
     }
 
     #[test]

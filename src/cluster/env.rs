@@ -12,7 +12,7 @@ use bytes::Bytes;
 use chrono::TimeDelta;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
-    sync::{Semaphore, mpsc},
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
     time::Instant,
 };
 
@@ -22,7 +22,7 @@ use super::{
     identity::Identity,
     memberlist::streams::StreamEvent,
     rejected_traffic::RejectedTrafficLog,
-    streams::{frames::StreamError, keyring::Keyring},
+    streams::{frames::StreamError, keyring::Keyring, queue::Link},
     swim::Verdict,
     wire::{ClusterId, Hello, Message, Phase, Wall, WireMember, cluster_id},
 };
@@ -92,7 +92,9 @@ pub(super) enum Event {
     Message {
         from: Process,
         message: Message,
-        reply: mpsc::Sender<Bytes>,
+        reply: Link,
+        /// The message's share of what its stream may read ahead.
+        _share: Option<OwnedSemaphorePermit>,
     },
     /// A message stream that this node opened has ended.
     LinkClosed {
@@ -127,7 +129,7 @@ pub(super) struct Process {
 #[derive(Clone, Debug)]
 pub(super) enum ReplyTo {
     Udp(SocketAddr),
-    Stream(mpsc::Sender<Bytes>),
+    Stream(Link),
 }
 
 /// The finished answer to a peer's request, with the address or stream to send it to.

@@ -3,8 +3,7 @@
 
 use std::net::SocketAddr;
 
-use bytes::Bytes;
-use tokio::sync::mpsc;
+use super::streams::queue::Link;
 
 #[derive(Debug)]
 pub(super) struct Route {
@@ -19,7 +18,7 @@ pub(super) struct Route {
     /// The source address of the peer's datagrams. If the peer has no usable address, datagrams are sent there, and
     /// other messages go into `stream`, which the peer opened.
     source: Option<SocketAddr>,
-    stream: Option<mpsc::Sender<Bytes>>,
+    stream: Option<Link>,
 }
 
 impl Route {
@@ -37,7 +36,7 @@ impl Route {
         self.address().or(self.source)
     }
 
-    pub fn stream(&self) -> Option<mpsc::Sender<Bytes>> {
+    pub fn stream(&self) -> Option<Link> {
         self.stream.clone().filter(|stream| !stream.is_closed())
     }
 
@@ -67,7 +66,7 @@ impl Route {
         self.source = Some(source);
     }
 
-    pub fn on_message(&mut self, stream: &mpsc::Sender<Bytes>) {
+    pub fn on_message(&mut self, stream: &Link) {
         if self.address().is_none() {
             self.stream = Some(stream.clone());
         }

@@ -10,7 +10,7 @@ use super::transport::{Traffic, Transport};
 use crate::cluster::{
     Kind, Merge, Sharing, Urgency,
     codec::Blob,
-    delivery::Log,
+    delivery::{BATCH_BYTES_MAX, Log},
     env::{Env, Process},
     metrics::UPDATE,
     peers::{Peer, Peers},
@@ -45,6 +45,8 @@ pub(super) struct DeltaSender {
     /// When to send each live peer a TCP batch of all changed records that it has not acknowledged, or `None` if no
     /// batch is scheduled.
     batch_at: Option<Instant>,
+    /// Whether batches were left unsent because a stream had no room. The next acknowledgement then schedules a batch.
+    is_held_back: bool,
     /// Until when a change of a private record counts as part of a burst, because another one came just before it.
     private_burst_until: Instant,
     resend_at: Instant,
@@ -58,7 +60,8 @@ pub(super) struct DeltaReceiver {
 
 impl DeltaSender {
     pub fn new(env: Arc<Env>, now: Instant) -> Self {
-        DeltaSender { log: Log::new(env.instance), env, batch_at: None, private_burst_until: now, resend_at: now }
+        let log = Log::new(env.instance, env.config.memory.unacknowledged());
+        DeltaSender { log, env, batch_at: None, is_held_back: false, private_burst_until: now, resend_at: now }
     }
 
     /// Returns the number of this node's changed records that `peer` has not acknowledged.
@@ -133,7 +136,11 @@ impl DeltaSender {
         // Most peers lack the same deltas, so the last encoding is reused.
         let mut last: Option<(Vec<Delta>, u64, Bytes)> = None;
         for peer in peers.live_mut() {
-            let batches: Vec<_> = std::iter::from_fn(|| self.log.batch(&mut peer.acked, is_batch_due, now)).collect();
+            let room = transport.room_for_batches(peer).div_ceil(BATCH_BYTES_MAX);
+            let next_batch = || self.log.batch(&mut peer.acked, is_batch_due, now);
+            let batches: Vec<_> = std::iter::from_fn(next_batch).take(room).collect();
+            self.is_held_back |= batches.len() == room;
+
             for (low, deltas) in batches {
                 self.count_batch(&deltas, !is_batch_due);
                 let message = match last.take() {
@@ -177,13 +184,16 @@ impl DeltaSender {
         }
     }
 
-    pub fn on_ack(&mut self, ack: &Ack, peers: &mut Peers) {
+    pub fn on_ack(&mut self, ack: &Ack, peers: &mut Peers, now: Instant) {
         if ack.origin != self.env.instance {
             return;
         }
 
         if let Some(peer) = peers.get_mut(&ack.from) {
             peer.acked.acknowledge(ack);
+        }
+        if std::mem::take(&mut self.is_held_back) {
+            self.flush(now);
         }
         self.prune(peers);
     }

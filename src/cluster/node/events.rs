@@ -29,7 +29,7 @@ impl Node {
                 }
             }
             Event::ExchangeFailed { to, error } => self.on_exchange_failed(to, &error, now),
-            Event::Message { from, message, reply } => {
+            Event::Message { from, message, reply, _share } => {
                 if let Some(peer) = self.peers.get_mut(&from.name) {
                     peer.set_tcp_works(true);
                     peer.route.on_message(&reply);

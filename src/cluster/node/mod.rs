@@ -443,7 +443,7 @@ impl Node {
             Message::Call(call) => self.questions.on_call(call, reply_to, &self.peers, &mut self.transport, now),
             Message::Answer(answer) => self.questions.on_answer(answer),
             Message::Notice(notice) => self.questions.on_notice(notice, now),
-            Message::Ack(ack) => self.deltas_out.on_ack(&ack, &mut self.peers),
+            Message::Ack(ack) => self.deltas_out.on_ack(&ack, &mut self.peers, now),
             Message::Deltas(batch) => {
                 let Some(from) = stream else { return };
                 self.comparisons.on_activity(now);

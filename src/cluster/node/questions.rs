@@ -33,7 +33,8 @@ pub(super) struct Questions {
 
 impl Questions {
     pub fn new(env: Arc<Env>) -> Self {
-        Questions { env, outgoing: Outgoing::default(), incoming: Incoming::default() }
+        let incoming = Incoming::new(env.config.memory.answers());
+        Questions { env, outgoing: Outgoing::default(), incoming }
     }
 
     pub fn ask(&mut self, question: Question, peers: &Peers, transport: &mut Transport, now: Instant) {

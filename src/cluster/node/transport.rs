@@ -18,7 +18,11 @@ use crate::cluster::{
     network::Datagrams,
     peers::{Peer, Peers, Status},
     route::Route,
-    streams::{keyring::ReplayFilter, link},
+    streams::{
+        keyring::ReplayFilter,
+        link,
+        queue::{BATCHES_SHARE, Link},
+    },
     wire::{
         BODY_HEAD_BYTES, FLAG_SEALED, MAGIC, Message, PACKET_HEAD_BYTES, UDP_MESSAGE_BYTES_MAX, VERSION_MAX,
         VERSION_MIN,
@@ -76,7 +80,7 @@ pub(super) struct Transport {
     packets_sent: u64,
     replay_filter: ReplayFilter,
     /// The outgoing message stream to each peer, by name: the dialed address and the stream's send queue.
-    links: BTreeMap<Arc<str>, (SocketAddr, mpsc::Sender<Bytes>)>,
+    links: BTreeMap<Arc<str>, (SocketAddr, Link)>,
     /// The send queues of the connections that carry memberlist's packets under TLS, by address.
     packet_links: BTreeMap<SocketAddr, mpsc::Sender<Vec<u8>>>,
 }
@@ -127,6 +131,13 @@ impl Transport {
         self.transmit(&to.identity.name, &to.route, self.channels(Traffic::Batch, message), message)
     }
 
+    /// Returns how many more bytes of batches should be queued for the peer `to`.
+    pub fn room_for_batches(&self, to: &Peer) -> usize {
+        let dialed = self.links.get(&to.identity.name).map(|(_, link)| link.clone()).filter(|link| !link.is_closed());
+        let link = dialed.or_else(|| to.route.stream());
+        link.map_or(self.env.config.memory.unwritten() / BATCHES_SHARE, |link| link.room_for_batches())
+    }
+
     /// Sends a SWIM packet to the member `to`. A plain ping or ack is compressed into a `Heartbeat` message where
     /// possible.
     pub fn send_swim(&mut self, to: &Identity, packet: Bytes, peers: &Peers, now: Instant) {
@@ -159,7 +170,7 @@ impl Transport {
                 }
             }
             ReplyTo::Stream(stream) => {
-                if let Err(TrySendError::Full(_)) = stream.try_send(message) {
+                if let Err(TrySendError::Full(())) = stream.try_send(message) {
                     self.env.limit_reached("stream_queue");
                 }
             }
@@ -275,7 +286,7 @@ impl Transport {
 
     /// Returns the send queue of the stream to the peer `name`, and opens a stream if there is none. If the peer has no
     /// usable address, returns the queue of the stream that the peer opened, if any.
-    pub fn link(&mut self, name: &Arc<str>, route: &Route) -> Option<mpsc::Sender<Bytes>> {
+    pub fn link(&mut self, name: &Arc<str>, route: &Route) -> Option<Link> {
         let Some(to) = route.address() else { return route.stream() };
         if let Some((_, link)) = self.links.get(name).filter(|(dialed, link)| *dialed == to && !link.is_closed()) {
             return Some(link.clone());
@@ -308,7 +319,7 @@ impl Transport {
 
     /// Waits until all queued messages are written.
     pub async fn flush(&self) {
-        while self.links.values().any(|(_, link)| !link.is_closed() && link.capacity() < link.max_capacity()) {
+        while self.links.values().any(|(_, link)| !link.is_closed() && !link.is_empty()) {
             sleep(Duration::from_millis(10)).await;
         }
 

@@ -76,6 +76,8 @@ pub struct FrameReader {
     associated_data: AssociatedData,
     env: Arc<Env>,
     is_link: bool,
+    /// The size of the last frame that was read, in bytes.
+    pub last_bytes: usize,
 }
 
 pub struct FrameWriter {
@@ -143,6 +145,7 @@ impl FrameReader {
 
         let body = timeout(self.env.config.tcp_timeout.max(READ_TIMEOUT_MIN), self.read_body(length));
         let body = body.await.map_err(|_| StreamError::Timeout)??;
+        self.last_bytes = length;
         self.env.metrics.stream_received_bytes_total.inc_by(length as u64 + 4);
         if self.is_link {
             self.env.metrics.tls.packet_bytes_received_total.inc_by(length as u64);
@@ -287,6 +290,7 @@ fn open(
     Ok(Frames {
         reader: FrameReader {
             io: read,
+            last_bytes: 0,
             is_sealed: theirs[4] == FLAG_SEALED,
             associated_data: AssociatedData::new(client, server, !is_client),
             env: Arc::clone(env),

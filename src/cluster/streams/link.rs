@@ -3,9 +3,8 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use tokio::{
-    sync::{Semaphore, mpsc},
+    sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
 
@@ -13,6 +12,7 @@ use super::{
     exchange,
     frames::{Frames, StreamError},
     handshake::{self, Accepted, Expect},
+    queue::{self, Link, Queue},
 };
 use crate::cluster::{
     env::{Env, Event, Process},
@@ -21,8 +21,6 @@ use crate::cluster::{
     wire::{Addressee, Hello, Message, Purpose},
 };
 
-/// The maximum number of messages that are queued for one stream. A batch of deltas is one message.
-const QUEUE_MAX: usize = 64;
 /// The time without a message after which an outgoing stream is closed.
 const IDLE: Duration = Duration::from_secs(60);
 /// The maximum number of concurrent streams that other nodes have opened to this one.
@@ -30,10 +28,33 @@ const INCOMING_MAX: usize = 512;
 /// The pause after `accept` has failed, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
+/// Limits the bytes that were read from one stream, and that the node's task has not handled yet. A peer that sends
+/// faster than this node merges then has to wait.
+struct ReadAhead {
+    kibibytes: Arc<Semaphore>,
+    kibibytes_max: u32,
+}
+
+impl ReadAhead {
+    fn new(bytes_max: usize) -> Self {
+        let kibibytes_max = u32::try_from(bytes_max >> 10).unwrap_or(u32::MAX).min(1 << 24);
+        ReadAhead { kibibytes: Arc::new(Semaphore::new(kibibytes_max as usize)), kibibytes_max }
+    }
+
+    /// Waits until there is room for a message of `bytes`. One that exceeds the limit waits until it is alone.
+    async fn share(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let kibibytes = u32::try_from(bytes >> 10).unwrap_or(u32::MAX).min(self.kibibytes_max);
+        match Arc::clone(&self.kibibytes).try_acquire_many_owned(kibibytes) {
+            Ok(share) => Some(share),
+            Err(_) => Arc::clone(&self.kibibytes).acquire_many_owned(kibibytes).await.ok(),
+        }
+    }
+}
+
 /// Opens a message stream to the peer `name` at `to`, and returns its send queue. Reports [`Event::LinkClosed`] when
 /// the stream ends.
-pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> mpsc::Sender<Bytes> {
-    let (sender, receiver) = mpsc::channel(QUEUE_MAX);
+pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> Link {
+    let (sender, receiver) = queue::bounded(env.config.memory.unwritten());
     let env = Arc::clone(env);
     let name = Arc::clone(name);
     let own_sender = sender.clone();
@@ -55,8 +76,8 @@ async fn run_outgoing(
     env: &Arc<Env>,
     frames: Frames,
     hello: &Hello,
-    mut queue: mpsc::Receiver<Bytes>,
-    reply: mpsc::Sender<Bytes>,
+    mut queue: Queue,
+    reply: Link,
 ) -> Result<(), StreamError> {
     let Frames { mut reader, mut writer } = frames.for_link();
     let from = Process::of(hello);
@@ -69,10 +90,12 @@ async fn run_outgoing(
         writer.write(&Message::Done).await
     };
 
+    let read_ahead = ReadAhead::new(env.config.memory.unhandled());
     let read = async {
         loop {
             let message = reader.read().await?;
-            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+            let share = read_ahead.share(reader.last_bytes).await;
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone(), _share: share }).await;
         }
     };
 
@@ -111,7 +134,7 @@ async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr)
 
     match hello.purpose {
         Purpose::Messages => {
-            let (reply, queue) = mpsc::channel(QUEUE_MAX);
+            let (reply, queue) = queue::bounded(env.config.memory.unwritten());
             if let Err(StreamError::Io(_)) = run_incoming(env, frames, &hello, queue, reply).await {
                 env.report(Event::IncomingBroken(Process::of(&hello))).await;
             }
@@ -129,8 +152,8 @@ async fn run_incoming(
     env: &Arc<Env>,
     frames: Frames,
     hello: &Hello,
-    mut queue: mpsc::Receiver<Bytes>,
-    reply: mpsc::Sender<Bytes>,
+    mut queue: Queue,
+    reply: Link,
 ) -> Result<(), StreamError> {
     let Frames { mut reader, mut writer } = frames.for_link();
     let from = Process::of(hello);
@@ -142,6 +165,7 @@ async fn run_incoming(
         Ok(())
     };
 
+    let read_ahead = ReadAhead::new(env.config.memory.unhandled());
     let read = async {
         // The timeout is reached only if the peer vanished without closing the stream.
         while let Ok(message) = timeout(2 * IDLE, reader.read()).await {
@@ -149,10 +173,28 @@ async fn run_incoming(
             if matches!(message, Message::Done) {
                 return Ok(());
             }
-            env.report(Event::Message { from: from.clone(), message, reply: reply.clone() }).await;
+            let share = read_ahead.share(reader.last_bytes).await;
+            env.report(Event::Message { from: from.clone(), message, reply: reply.clone(), _share: share }).await;
         }
         Err(StreamError::Timeout)
     };
 
     tokio::select! { biased; result = write => result, result = read => result }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stream_is_not_read_further_until_its_earlier_messages_are_handled() {
+        let read_ahead = ReadAhead::new(1 << 20);
+        let first = read_ahead.share(600 << 10).await;
+        assert!(read_ahead.share(600 << 10).now_or_never().is_none());
+
+        drop(first);
+        assert!(read_ahead.share(8 << 20).now_or_never().is_some());
+    }
 }

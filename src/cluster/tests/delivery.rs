@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    super::{Notice, State as _, Urgency},
+    super::{ClusterConfig, MemoryBudget, Notice, State as _, Urgency},
     lab::{KIND, PRIVATE, TestNode, all_see, ip, until, with_seeds},
 };
 
@@ -87,6 +87,22 @@ fn a_burst_of_a_thousand_is_everywhere_within_a_second() {
 
         sleep(3 * SECOND).await;
         assert!(nodes[0].cluster.members().iter().all(|member| member.lag == 0));
+    });
+}
+
+#[test]
+fn a_burst_that_exceeds_the_queue_of_a_stream_is_sent_once_and_soon() {
+    with_seeds(0..2, |mut lab| async move {
+        let nodes = lab.cluster_with(3, |config| ClusterConfig { memory: MemoryBudget(32 << 20), ..config }).await;
+        joined(&nodes).await;
+        lab.net.set_latency(MILLI, MILLI);
+
+        // The simulated stream carries 16 KiB a millisecond. A sender that waited for the resend would take a second.
+        for i in 0..600 {
+            nodes[0].put(&format!("k{i}"), 1, 10_000);
+        }
+        until("all hold all", 500 * MILLI, || nodes.iter().all(|node| node.state.len() == 600)).await;
+        assert_eq!(nodes[0].metrics.oversized_sent_total.with_label_values(&["sil"]).get(), 2 * 600);
     });
 }
 

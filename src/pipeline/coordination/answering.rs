@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 
 use super::{
     alertmanagers::Alertmanagers,
@@ -11,6 +12,7 @@ use super::{
     decision_queries, expiring,
     membership::Membership,
     message::{self, Answer, Answers, Ask, Asks, PeerRequest, PeerResponse},
+    ration::Ration,
     reachability,
     records::{ByteBudget, Records},
 };
@@ -30,6 +32,7 @@ pub(super) struct Answerer {
     pub claims: Arc<ClaimDriver>,
     pub records: Arc<Records>,
     pub alertmanagers: Arc<Alertmanagers>,
+    pub ration: Arc<Mutex<Ration>>,
 }
 
 /// The bytes that are left for encoded log entries and for alerts in one response to a peer. They are counted
@@ -192,7 +195,21 @@ impl Answerer {
             own: reply.own,
             others: reply.others,
             log: entry.and_then(|entry| Records::share_entry(&key, &entry, &mut budgets.log)),
-            alerts: budgets.alerts.as_mut().map_or_else(Vec::new, |budget| self.records.alerts_for(ask, &key, budget)),
+            alerts: budgets.alerts.as_mut().map_or_else(Vec::new, |budget| self.alerts_for(ask, &key, budget)),
         }
+    }
+
+    /// Returns the encoded alerts to attach to the answer to `ask`, as far as they fit into `budget`.
+    fn alerts_for(&self, ask: &Ask, key: &LogKey, budget: &mut ByteBudget) -> Vec<Blob> {
+        let lacking = self.records.alerts_lacking(ask, key);
+        let alerts = self.records.alerts();
+        if alerts.is_crowded(self.clock.now()) {
+            let bytes = lacking.iter().map(|entry| entry.weight()).sum();
+            if !self.ration.lock().allows(bytes, alerts.memory_max(), self.clock.monotonic()) {
+                return Vec::new();
+            }
+        }
+
+        lacking.iter().map_while(|entry| budget.fit(self.records.share(entry))).collect()
     }
 }

@@ -19,6 +19,7 @@
 //! | `alertmanagers` | waits for Alertmanagers in the cluster, and reads their state |
 //! | `asking` | the question before each notification (docs/developing/notifying.md) |
 //! | `expiring`, `reachability`, `decision_queries` | the other requests to peers |
+//! | `ration` | limits the alerts in answers during an alert storm |
 //! | `answering` | answers all requests; the cluster's `Handler` |
 //! | `monitor` | reacts to changes of membership, renews claims and corrects the clock |
 //! | `peer` | the pipeline's interface to all this |
@@ -39,6 +40,7 @@ mod mismatched_peers;
 mod monitor;
 mod peer;
 mod publish;
+mod ration;
 mod reachability;
 mod records;
 mod restart_state;
@@ -185,7 +187,15 @@ impl Coordinator {
         self.records.get_or_init(|| Arc::downgrade(&records));
 
         let Coordinator { clock, decisions, membership, claims, alertmanagers, .. } = self.clone();
-        let answerer = Answerer { clock, decisions, membership, claims, alertmanagers, records: records.clone() };
+        let answerer = Answerer {
+            clock,
+            decisions,
+            membership,
+            claims,
+            alertmanagers,
+            records: records.clone(),
+            ration: Arc::default(),
+        };
 
         let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
         let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });

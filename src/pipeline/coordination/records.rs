@@ -216,9 +216,9 @@ impl Records {
         recent.iter().take(SILENCES_MAX).map(|silence| Silences::encode(silence).into()).collect()
     }
 
-    /// Returns the alerts to attach to the answer to `ask`, a peer's request for permission to notify a group. They are
-    /// the group's alerts that the peer lacks or may have in an older state, encoded, as far as they fit into `budget`.
-    pub fn alerts_for(&self, ask: &Ask, key: &LogKey, budget: &mut ByteBudget) -> Vec<Blob> {
+    /// Returns the alerts of the group that a peer asks permission to notify (`ask`), as far as the peer lacks them or may
+    /// have them in an older state.
+    pub fn alerts_lacking(&self, ask: &Ask, key: &LogKey) -> Vec<Arc<Entry>> {
         let now = self.clock.now();
         let entries = self.entries_for(ask, key);
         let summaries: Vec<AlertSummary> = entries.iter().map(|entry| summary_of(entry, now)).collect();
@@ -226,9 +226,9 @@ impl Records {
         let lacking = ask.alerts.lacking(&summaries);
         let sent = summaries
             .iter()
-            .zip(&entries)
+            .zip(entries)
             .filter(|(summary, _)| summary.state != SummaryStatus::Expired && lacking(summary));
-        sent.map_while(|(_, entry)| budget.fit(self.share(entry))).collect()
+        sent.map(|(_, entry)| entry).collect()
     }
 
     /// Returns this node's copies of the alerts in the group that a peer asks permission to notify (`ask`). Also
