@@ -37,6 +37,10 @@ use crate::{
 /// The time between two garbage collections of resolved alerts while the alerts' memory budget is nearly used up.
 const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
 
+/// The time between two returns of free memory to the system while alerts take over half of their budget. An alert
+/// storm frees tens of megabytes a second, which the allocator would keep for a second or longer.
+const PURGE_INTERVAL: Duration = Duration::from_millis(250);
+
 /// The time between two checks of the secret files, which can appear and disappear without a reload.
 const SECRET_FILES_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -134,6 +138,7 @@ impl Maintenance {
         if matches!(janitor.writer, WriterMode::Thread) {
             let config = Arc::clone(&janitor.config);
             tasks.spawn(every(SECRET_FILES_INTERVAL, move || check_secret_files(config.load_full())));
+            tasks.spawn(lasting("purge", purge_in_storms(Arc::clone(&janitor.alerts))));
         }
 
         if janitor.alerts.memory_max() < usize::MAX {
@@ -185,6 +190,16 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
     loop {
         ticks.tick().await;
         work().await;
+    }
+}
+
+async fn purge_in_storms(alerts: Arc<Alerts>) {
+    loop {
+        tokio::time::sleep(CROWDED_GC_INTERVAL).await;
+        while alerts.memory_used() > alerts.memory_max() / 2 {
+            allocator::purge_all_workers();
+            tokio::time::sleep(PURGE_INTERVAL).await;
+        }
     }
 }
 
