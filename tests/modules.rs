@@ -33,8 +33,11 @@ const FILES: [(&str, &str); 5] = [
     ("routing", "tree mismatches watches plan"),
     ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
     ("stages", "mute content between_flushes"),
-    ("delivery", "attempt next_attempt state episodes refusals failed_first_attempts queue pending permit wait send"),
-    ("dispatch", "catch_up undelivered flush attempt runner"),
+    (
+        "delivery",
+        "memory attempt next_attempt state episodes refusals failed_first_attempts queue pending permit wait send",
+    ),
+    ("dispatch", "admission catch_up undelivered flush attempt runner"),
 ];
 
 /// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.

@@ -22,7 +22,7 @@ pub const FAILURE_REASONS: [&str; 7] =
     ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
 
 /// The values of the label `limit` in `alertmanager_limit_reached_total`.
-const LIMITS: [&str; 14] = [
+const LIMITS: [&str; 15] = [
     "claims",
     "decision_runs",
     "decision_size",
@@ -30,6 +30,7 @@ const LIMITS: [&str; 14] = [
     "kept_mails",
     "live_pages",
     "log",
+    "messages",
     "nflog",
     "outbox",
     "recent_firings",

@@ -161,6 +161,18 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         true
     }
 
+    /// Whether the total limit lets a first attempt start.
+    #[must_use]
+    pub fn has_room(&self) -> bool {
+        self.room()[0]
+    }
+
+    /// Counts an attempt as running that has had its turn already, and has left to wait for memory.
+    pub fn reenter(&mut self, integration_key: &IntegrationKey) {
+        self.states.entry(integration_key.clone()).or_default().running += 1;
+        self.running += 1;
+    }
+
     /// Records that one of the integration's attempts has ended, so that it no longer counts against the limits.
     pub fn leave(&mut self, integration_key: &IntegrationKey) {
         if let Some(state) = self.states.get_mut(integration_key) {

@@ -4,6 +4,7 @@ mod convergence;
 mod delivery;
 mod fixtures;
 mod lifecycle;
+mod memory;
 mod new_alerts;
 mod orphaned;
 mod pacing;
