@@ -146,6 +146,15 @@ tests:
       - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonUdpBlocked", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
       - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonUdpBlocked", alertstate="firing"}[75m])'}
 
+  - name: CarillonTcpBlocked
+    input_series:
+      - {series: 'alertmanager_cluster_peer_reachable{protocol="tcp"}', values: 1x9 0x1 1x87 0x59 1x90}
+      - {series: 'alertmanager_cluster_peer_up', values: 1x250}
+    promql_expr_test:
+      - {eval_time: 99m, expr: 'count_over_time(ALERTS{alertname="CarillonTcpBlocked", alertstate="firing"}[99m])'}
+      - {eval_time: 125m, expr: 'count(ALERTS{alertname="CarillonTcpBlocked", alertstate="firing"})', exp_samples: [{labels: '{}', value: 1}]}
+      - {eval_time: 240m, expr: 'count_over_time(ALERTS{alertname="CarillonTcpBlocked", alertstate="firing"}[75m])'}
+
   - name: CarillonPeerLags
     input_series:
       - {series: 'alertmanager_cluster_peer_unacknowledged_deltas', values: 0x9 2000x1 0x87 2000x59 0x90}

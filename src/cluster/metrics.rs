@@ -286,7 +286,7 @@ impl ClusterMetrics {
             peer_reachable: m.gauges(
                 "cluster_peer_reachable",
                 &["peer", "protocol"],
-                "1 if the peer was recently reachable.",
+                "0 if the peer is known to be unreachable by this protocol.",
             ),
             peer_lag: m.gauges(
                 "cluster_peer_unacknowledged_deltas",

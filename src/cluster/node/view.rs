@@ -145,8 +145,9 @@ impl ViewPublisher {
             let offset = member.clock_offset.unwrap_or_default();
             m.peer_clock_offset_seconds.with_label_values(&labels).set(offset.as_seconds_f64());
 
+            // A protocol that was not tried, as UDP under TLS, is not known to be blocked.
             for (protocol, ok) in [("udp", member.udp), ("tcp", member.tcp)] {
-                m.peer_reachable.with_label_values(&[&member.name, protocol]).set(i64::from(ok == Some(true)));
+                m.peer_reachable.with_label_values(&[&member.name, protocol]).set(i64::from(ok != Some(false)));
             }
         }
     }

@@ -235,6 +235,17 @@ spec:
             description: The nodes go on over TCP, a little slower. Open UDP on the cluster port in both directions.
             manual: docs/troubleshooting.md#nodes-do-not-join
 
+        - alert: CarillonTcpBlocked
+          expr: |
+            alertmanager_cluster_peer_reachable{protocol="tcp"} == 0
+              and on (job, instance, peer) alertmanager_cluster_peer_up == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "No TCP from {{ $labels.instance }} to {{ $labels.peer }}"
+            description: The two nodes share no alerts, and notifications may come twice. Open TCP on the cluster port in both directions.
+            manual: docs/troubleshooting.md#nodes-do-not-join
+
         - alert: CarillonPeerLags
           expr: alertmanager_cluster_peer_unacknowledged_deltas > 1000
           for: 5m
