@@ -62,7 +62,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("web/ui/editor", "untouched duration repeat subject preview editor_form conflict mod undo"),
     ("web/ui/why", "dropped decision_text checks outcomes story explanation incidents verdict ended steps why_search"),
     ("web/ui/report", "chart shift"),
-    ("web/ui/cluster", "reachability ready"),
+    ("web/ui/cluster", "reachability ready sharing"),
     ("web/ui/routes", "typed_labels"),
     ("web/ui/status", "receivers send_test"),
     (

@@ -236,12 +236,14 @@ pub(super) fn reachability_source(coordinator: &Coordinator) -> ReachabilitySour
                 tcp: seen.tcp,
                 udp_took: seen.udp_took,
                 tcp_took: seen.tcp_took,
+                is_unlisted: seen.is_unlisted,
             };
 
             let all = coordinator.reachability().await.into_iter();
             all.map(|report| ReachabilityReport {
                 node: report.node,
                 config_hash: report.config_hash,
+                other_destinations: report.other_destinations,
                 sees: report.sees.map(|sees| sees.into_iter().map(seen).collect()),
             })
             .collect()

@@ -376,6 +376,7 @@ impl Reloader {
 fn set_hashes(hashes: &ConfigHashes, loaded: &Loaded) {
     hashes.set(loaded.hash, loaded.content_hash);
     hashes.set_destinations(destination_hashes(loaded));
+    hashes.secret_files.store(Arc::clone(&loaded.secret_files));
 }
 
 fn destination_hashes(loaded: &Loaded) -> Option<DestinationHashes> {

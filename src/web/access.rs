@@ -22,9 +22,9 @@ const NAME_BYTES_MAX: usize = 320;
 const FORWARDING_HEADERS: [&str; 5] =
     ["forwarded", "x-forwarded-for", "x-forwarded-host", "x-forwarded-user", "x-real-ip"];
 
-/// Whether this node refused a post of alerts for lack of permission in the last 10 minutes. If so, the web UI and
-/// `carillonctl cluster doctor` show a warning. Both arguments are Unix times in seconds, and a `last_refusal` of 0
-/// means never.
+/// Whether this node refused a post of alerts for lack of a login or of permission in the last 10 minutes. If so, the
+/// web UI and `carillonctl cluster doctor` show a warning. Both arguments are Unix times in seconds, and a
+/// `last_refusal` of 0 means never.
 #[must_use]
 pub fn turns_alerts_away(last_refusal: i64, now: i64) -> bool {
     last_refusal > 0 && now - last_refusal < 10 * 60

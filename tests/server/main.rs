@@ -14,6 +14,7 @@ mod decisions;
 mod demo;
 mod deploy;
 mod docs;
+mod doctor;
 mod drill;
 mod encodings;
 mod events;

@@ -160,6 +160,7 @@ metrics! { |options|
         counter("Notifications sent by the floor: an Alertmanager would have sent by then, and something still said wait.");
     alert_posts_failed_total: IntCounterVec = counters(&["code"], "Posts of alerts that did not succeed, by their status.");
     alert_posts_forbidden_timestamp_seconds: IntGauge = gauge("When a post of alerts was last turned away, Unix time.");
+    alert_posts_unauthorized_timestamp_seconds: IntGauge = gauge("When a post of alerts last got 401, Unix time.");
     foreign_alerts_total: IntCounter = counter("Alerts not taken from a peer because it has another configuration.");
     /// Counts the requests, bodies and connections that the HTTP server refused at a limit, by `limit`.
     http_limit_reached_total: IntCounterVec =

@@ -50,6 +50,9 @@ pub struct Node {
     pub reload_failed: bool,
     /// Whether the node has recently rejected a post of alerts because the sender lacked permission.
     pub turns_alerts_away: bool,
+    /// When the node answered a post of alerts with 401. `None` if it has not, or not recently.
+    #[serde(skip)]
+    pub unauthorized_post: Option<When>,
     /// The parts of the configuration files that the node ignores.
     pub ignored_parts: Vec<String>,
     /// The secret files that the node cannot use.
@@ -65,6 +68,36 @@ pub struct Node {
     pub deliveries: Vec<Delivery>,
     /// All cluster members that the node knows, including itself.
     pub members: Vec<Member>,
+    /// What the node has learned by asking all members, including itself. Empty for an Alertmanager.
+    #[serde(skip)]
+    pub reports: Vec<Report>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum When {
+    Recently,
+    /// At some time since the node's start. Release 0.9.0 tells no more.
+    SinceStart,
+}
+
+/// One member's entry in `/api/v2/carillon/reachability`.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Report {
+    pub name: String,
+    /// The peers of this member. `None` if it did not answer.
+    pub sees: Option<Vec<SeenPeer>>,
+    /// The receivers whose destination files differ between this member and the queried node. `None` if they were not
+    /// compared.
+    pub other_destinations: Option<Vec<String>>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct SeenPeer {
+    pub name: String,
+    /// Whether the reporting member withholds its alerts, because its `--cluster.peer` does not lead to this peer.
+    pub unlisted: bool,
 }
 
 /// The result of a test notification through one integration.

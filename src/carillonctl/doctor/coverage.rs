@@ -1,15 +1,19 @@
-//! The warnings of `cluster doctor`: checks that could not be made, and failing deliveries.
+//! The warnings of `cluster doctor`, about checks that could not be made and about failing posts and deliveries, and
+//! its remarks on what may be intended.
 //!
 //! They are not faults of the cluster, and do not change the exit status. Scripts wait for that status between
 //! restarts, and a receiver's outage must not stop them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::{
-    answers::{ALERTMANAGER, NodeResponse},
-    examine::named,
+    answers::{ALERTMANAGER, Node, NodeResponse, When},
+    examine::{list, named},
 };
 
-/// Returns the warnings of `cluster doctor`. They are about integrations that fail or send degraded messages, checks
-/// that a node does not support, and a single node without a cluster. `asked` has each node's response.
+/// Returns the warnings of `cluster doctor`. They are about posts without a login, integrations that fail or send
+/// degraded messages, checks that a node does not support, and a single node without a cluster. `asked` has each node's
+/// response.
 pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
     let mut warnings = Vec::new();
     for NodeResponse { url, answer } in asked {
@@ -27,6 +31,16 @@ pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
         } else if node.program == ALERTMANAGER {
             warnings.push(format!(
                 "{name} is an Alertmanager, so its connections, secret files, disk and deliveries were not checked"
+            ));
+        }
+
+        warnings.extend(uncompared_destinations(name, node));
+
+        if let Some(when) = node.unauthorized_post {
+            let when = if when == When::Recently { "In the last 10 minutes" } else { "At some time since its start" };
+            warnings.push(format!(
+                "{when}, {name} has refused posts of alerts with 401. Give their sender a login, which in Prometheus \
+                 is basic_auth. The node's log names the sender"
             ));
         }
 
@@ -49,4 +63,76 @@ pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
         }
     }
     warnings
+}
+
+/// Returns a warning if `node` has destination files, and a peer that answers has not told it the hashes of its own.
+fn uncompared_destinations(name: &str, node: &Node) -> Option<String> {
+    // An older release compares none, not even with itself, and does not say whether it has any.
+    node.reports.iter().find(|report| report.name == node.name)?.other_destinations.as_ref()?;
+
+    let uncompared = node.reports.iter().filter(|report| report.sees.is_some() && report.other_destinations.is_none());
+    let peers: BTreeSet<&str> = uncompared.map(|report| report.name.as_str()).collect();
+    (!peers.is_empty())
+        .then(|| format!("{name} could not compare its destination files with those of {}", list(&peers)))
+}
+
+/// Returns a remark if destination files differ between nodes, as they are meant to between two sites.
+pub(super) fn remarks(asked: &[NodeResponse]) -> Vec<String> {
+    let mut receivers_by_pair: BTreeMap<[&str; 2], BTreeSet<&str>> = BTreeMap::new();
+    for node in asked.iter().filter_map(|asked| asked.answer.as_ref().ok()) {
+        for report in &node.reports {
+            let mut pair = [node.name.as_str(), report.name.as_str()];
+            pair.sort_unstable();
+            for receiver in report.other_destinations.iter().flatten() {
+                receivers_by_pair.entry(pair).or_default().insert(receiver);
+            }
+        }
+    }
+
+    let mut pairs_by_receivers: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (pair, receivers) in receivers_by_pair {
+        pairs_by_receivers.entry(list(&receivers)).or_default().push(pair.join(" and "));
+    }
+
+    let remark = |(receivers, pairs): (String, Vec<String>)| {
+        format!(
+            "The destination files of {receivers} differ between {}. An alert that is routed there is not taken over \
+             between these nodes, for any of its receivers. For two sites that is intended. Otherwise give every node \
+             the same URL or key file",
+            pairs.join(", and between ")
+        )
+    };
+    pairs_by_receivers.into_iter().map(remark).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn asked(name: &str, reports: Value) -> NodeResponse {
+        let reports = serde_json::from_value(reports).unwrap();
+        let node = Node { name: name.to_owned(), config_hash: Some("1".to_owned()), reports, ..Node::default() };
+        NodeResponse { url: format!("http://{name}"), answer: Ok(node) }
+    }
+
+    #[test]
+    fn differing_destination_files_are_one_remark_however_many_nodes_report_them() {
+        let differs = |name: &str| json!({"name": name, "sees": [], "otherDestinations": ["pager"]});
+        let all = [asked("a", json!([differs("c")])), asked("c", json!([differs("a"), differs("b")]))];
+
+        let [remark] = &remarks(&all)[..] else { panic!("one remark") };
+        assert!(remark.contains("of pager differ between a and c, and between b and c."), "{remark}");
+    }
+
+    #[test]
+    fn destination_files_that_were_not_compared_count_neither_as_equal_nor_as_different() {
+        let old = json!({"name": "old", "sees": []});
+        let new = asked("new", json!([{"name": "new", "sees": [], "otherDestinations": []}, old, {"name": "down"}]));
+        let all = [new, asked("old", json!([{"name": "new", "sees": []}, old]))];
+
+        assert_eq!(warnings(&all), ["new could not compare its destination files with those of old"]);
+        assert_eq!(remarks(&all), [""; 0]);
+    }
 }

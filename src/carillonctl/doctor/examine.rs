@@ -39,6 +39,7 @@ pub(in crate::carillonctl) fn problems(asked: &[NodeResponse]) -> Vec<Problem> {
             found.connection(node, member, &nodes);
         }
     }
+    found.unlisted_peers(&nodes);
     found.clocks(&nodes);
     found.order(&nodes);
 
@@ -243,7 +244,7 @@ impl Problems {
             ),
             (_, Some(false)) => self.add(
                 format!("{from} cannot connect to {to} by TCP"),
-                format!("Allow TCP from {from} to {at}. Without it large changes are not sent and states not compared."),
+                format!("Allow TCP from {from} to {at}. Until then the two share no alerts, and notifications may come twice."),
             ),
             _ => {}
         }
@@ -265,6 +266,28 @@ impl Problems {
             self.add(
                 format!("{to} lags behind {from} by {lag} changes"),
                 format!("Check whether {to} has enough CPU, and whether its disk and network are fast enough."),
+            );
+        }
+    }
+
+    /// Reports each peer from which some member withholds its alerts. That member need not be among `nodes`.
+    fn unlisted_peers(&mut self, nodes: &[(&str, &Node)]) {
+        let mut withholding: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        for report in nodes.iter().flat_map(|(_, node)| &node.reports) {
+            for peer in report.sees.iter().flatten().filter(|peer| peer.unlisted) {
+                withholding.entry(&peer.name).or_default().insert(&report.name);
+            }
+        }
+
+        for (peer, members) in withholding {
+            let members = list(&members);
+            self.add(
+                format!("{peer} gets no alerts from {members}, whose --cluster.peer does not lead to it"),
+                format!(
+                    "A node with logins and without a cluster secret shares alerts only with the peers that it names. \
+                     Add {peer} to the --cluster.peer of {members} and restart, or wait until DNS lists it, or give \
+                     all nodes a --cluster.secret-file."
+                ),
             );
         }
     }
@@ -362,7 +385,7 @@ pub(super) fn named<'a>(url: &'a str, node: &'a Node) -> &'a str {
     if node.name.is_empty() { url } else { &node.name }
 }
 
-fn list(names: &BTreeSet<&str>) -> String {
+pub(super) fn list(names: &BTreeSet<&str>) -> String {
     names.iter().copied().collect::<Vec<_>>().join(", ")
 }
 

@@ -1,8 +1,8 @@
 //! `cluster doctor`: shows how the nodes of a cluster see each other, and the problems that follow from it.
 //!
-//! This file requests the status and the metrics of each node, and with `--receiver` a test notification. `examine`
-//! finds the problems without any I/O, and `show` prints them. An Alertmanager can be asked too, but reports only names
-//! and addresses of its peers.
+//! This file requests the status, the metrics and the reachability of each node, and with `--receiver` a test
+//! notification. `examine` finds the problems without any I/O, and `show` prints them. An Alertmanager can be asked
+//! too, but reports only names and addresses of its peers.
 
 mod answers;
 mod coverage;
@@ -15,7 +15,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use self::answers::{ALERTMANAGER, CARILLON, Delivery, Member, Node, NodeResponse};
+use self::answers::{ALERTMANAGER, CARILLON, Delivery, Member, Node, NodeResponse, Report, When};
 use super::{
     args::{DoctorArgs, Output},
     context::Context,
@@ -54,10 +54,25 @@ async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
         Err(error) => Err(error.into()),
     };
 
+    if let Ok(node) = &mut answer
+        && node.program == CARILLON
+    {
+        node.reports = reports(server).await.unwrap_or_default();
+    }
     if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
         node.deliveries = deliver(server, receiver, &node.name).await;
     }
     NodeResponse { url, answer }
+}
+
+async fn reports(server: &Server) -> Option<Vec<Report>> {
+    #[derive(Deserialize)]
+    struct Reachability {
+        nodes: Vec<Report>,
+    }
+
+    let text = server.fetch_text("/api/v2/carillon/reachability", &[]).await.ok()?;
+    serde_json::from_str::<Reachability>(&text).ok().map(|answer| answer.nodes)
 }
 
 /// Has the node behind `server` send a test notification to `receiver`, and then resolve it. Returns the result for
@@ -132,8 +147,8 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         store_degraded: metrics.get("alertmanager_store_degraded").is_some_and(|value| value == "1"),
         turns_alerts_away: metrics
             .get("alertmanager_alert_posts_forbidden_timestamp_seconds")
-            .and_then(|at| at.parse().ok())
-            .is_some_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp())),
+            .is_some_and(|at| is_recent(at)),
+        unauthorized_post: unauthorized_post(&metrics),
         reload_failed: metrics.get("alertmanager_config_last_reload_successful").is_some_and(|value| value == "0"),
         ignored_parts: status.config.ignored_parts.clone(),
         unusable_files: status.config.unusable_files.clone(),
@@ -141,7 +156,22 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         degraded: above_zero(&metrics, "alertmanager_notifications_degraded_total"),
         deliveries: Vec::new(),
         members,
+        reports: Vec::new(),
     }
+}
+
+/// Whether a post of alerts that was refused at the Unix time `at` is still worth reporting.
+fn is_recent(at: &str) -> bool {
+    at.parse().is_ok_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp()))
+}
+
+fn unauthorized_post(metrics: &BTreeMap<String, String>) -> Option<When> {
+    if let Some(at) = metrics.get("alertmanager_alert_posts_unauthorized_timestamp_seconds") {
+        return is_recent(at).then_some(When::Recently);
+    }
+
+    let count = metrics.get("alertmanager_alert_posts_failed_total{code=\"401\"}")?;
+    (count != "0").then_some(When::SinceStart)
 }
 
 /// Returns the label sets, in braces, of the series of the metric `name` whose value is above 0.
@@ -153,4 +183,23 @@ fn above_zero(metrics: &BTreeMap<String, String>, name: &str) -> Vec<String> {
 /// Formats `number`, which Go may have written with an exponent, as a plain integer.
 fn whole(number: &str) -> String {
     number.parse::<f64>().map_or_else(|_| number.to_owned(), |number| format!("{number:.0}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_post_that_got_401_is_reported_while_it_is_recent_or_its_time_is_unknown() {
+        let count = |count: &str| ("alertmanager_alert_posts_failed_total{code=\"401\"}".to_owned(), count.to_owned());
+        let ago = |seconds: i64| {
+            let at = Clock::system().now().timestamp() - seconds;
+            ("alertmanager_alert_posts_unauthorized_timestamp_seconds".to_owned(), at.to_string())
+        };
+
+        assert_eq!(unauthorized_post(&[count("5"), ago(10)].into()), Some(When::Recently));
+        assert_eq!(unauthorized_post(&[count("5"), ago(700)].into()), None);
+        assert_eq!(unauthorized_post(&[count("5")].into()), Some(When::SinceStart));
+        assert_eq!(unauthorized_post(&[count("0")].into()), None);
+    }
 }

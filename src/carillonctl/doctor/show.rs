@@ -25,7 +25,13 @@ pub(super) fn json(asked: &[NodeResponse], problems: &[Problem], out: &mut dyn W
             Err(error) => json!({ "url": asked.url, "error": error.to_string() }),
         })
         .collect();
-    Ok(writeln!(out, "{}", json!({ "nodes": nodes, "problems": problems, "warnings": coverage::warnings(asked) }))?)
+    let found = json!({
+        "nodes": nodes,
+        "problems": problems,
+        "warnings": coverage::warnings(asked),
+        "remarks": coverage::remarks(asked),
+    });
+    Ok(writeln!(out, "{found}")?)
 }
 
 pub(super) fn text(
@@ -62,6 +68,11 @@ pub(super) fn text(
         write!(out, "\n{}", wrapped(&text, ""))?;
     }
 
+    let remarks = coverage::remarks(asked);
+    for remark in &remarks {
+        write!(out, "\n{}", wrapped(&format!("Remark: {remark}."), "  "))?;
+    }
+
     let warnings = coverage::warnings(asked);
     for warning in &warnings {
         writeln!(out, "\n{}", paint.warning(wrapped(&format!("Warning: {warning}."), "  ").trim_end()))?;
@@ -73,6 +84,8 @@ pub(super) fn text(
 
     let verdict = if !warnings.is_empty() {
         "Apart from these warnings, nothing was found.".to_owned()
+    } else if !remarks.is_empty() {
+        "Apart from these remarks, nothing was found.".to_owned()
     } else if !unasked.is_empty() {
         "No problem found on the nodes that were asked.".to_owned()
     } else {
@@ -131,6 +144,9 @@ impl<'a> Names<'a> {
             node.name = self.shorten(&node.name);
             for member in &mut node.members {
                 member.name = self.shorten(&member.name);
+            }
+            for report in &mut node.reports {
+                report.name = self.shorten(&report.name);
             }
         }
         NodeResponse { url: asked.url.clone(), answer }

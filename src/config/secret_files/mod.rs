@@ -10,7 +10,7 @@ mod probe;
 mod tests;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     fmt,
     path::{Path, PathBuf},
     sync::Arc,
@@ -104,6 +104,12 @@ impl SecretFiles {
     pub fn destination_hash<'r>(&self, receivers: impl Iterator<Item = &'r str>) -> Option<u64> {
         let destinations = self.destinations.lock();
         receivers.filter_map(|receiver| destinations.get(receiver).copied()).reduce(combined)?
+    }
+
+    /// Returns, for each receiver whose destination files could be read at the last check, a hash of their content.
+    #[must_use]
+    pub fn destinations_by_receiver(&self) -> BTreeMap<String, u64> {
+        self.destinations.lock().iter().filter_map(|(receiver, hash)| Some((receiver.clone(), (*hash)?))).collect()
     }
 
     /// Checks the secret and certificate files while the configuration is loaded, and returns a copy of `self` with the

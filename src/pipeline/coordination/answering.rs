@@ -76,6 +76,9 @@ impl Handler for Answerer {
             Some(PeerRequest::Reachability) => {
                 self.membership.view().map(|view| reachability::answer(&view, &self.records.replica.config_hash))
             }
+            Some(PeerRequest::Destinations) => {
+                Some(PeerResponse::Destinations(reachability::destinations(&self.records.replica.config_hash)))
+            }
             Some(PeerRequest::Expiring(list)) => {
                 Some(PeerResponse::Expiring(expiring::answer(&self.records, &list, self.clock.now())))
             }

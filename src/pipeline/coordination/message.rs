@@ -1,6 +1,8 @@
 //! The payloads of the requests, responses and notices between nodes (docs/developing/cluster-protocol.md). They are
 //! encoded with bincode, so the order of fields and variants is part of the protocol.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -43,14 +45,20 @@ pub(super) enum PeerRequest {
     /// Asks for the flush times of the recipient's groups. The number is the hash of the content of the sender's
     /// configuration, and the recipient answers only if its own configuration has the same hash.
     Groups(u64),
+    /// Asks for the hashes of the files that say who is notified, such as a `url_file`.
+    Destinations,
 }
 
 impl PeerRequest {
-    /// Whether the request or its answer is about alerts or history, which not every peer may see. The other requests
-    /// reveal no more than the notification log does, apart from [`Answer::alerts`].
+    /// Whether the request or its answer is about alerts, history or secrets, which not every peer may see. The other
+    /// requests reveal no more than the notification log does, apart from [`Answer::alerts`].
     pub fn is_private(&self) -> bool {
         match self {
-            Self::Expiring(_) | Self::Decisions(_) | Self::SilenceActivity(_) | Self::Groups(_) => true,
+            Self::Expiring(_)
+            | Self::Decisions(_)
+            | Self::SilenceActivity(_)
+            | Self::Groups(_)
+            | Self::Destinations => true,
             Self::Asks(_) | Self::Forwarded(..) | Self::Reachability | Self::ReadAlertmanagers(..) => false,
         }
     }
@@ -105,6 +113,8 @@ pub(super) enum PeerResponse {
     },
     /// The answering node's current time in Unix milliseconds, and its groups.
     Groups(i64, Vec<PeerGroup>),
+    /// A hash of each receiver's destination files, by the receiver's name.
+    Destinations(BTreeMap<String, u64>),
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -56,7 +56,7 @@ impl MismatchedPeers {
             tracing::info!(
                 component = "cluster",
                 peer,
-                "peer has another URL or key in a receiver's file; while that lasts, each node notifies that receiver only of the alerts that are posted to it"
+                "peer has another URL or key in a receiver's file; while that lasts, neither node takes over the other's alerts that are routed to that receiver, not even for their other receivers"
             );
         });
     }

@@ -1,8 +1,10 @@
-//! Collects each node's view of the others, for the cluster page.
+//! Collects each node's view of the others, and compares its files with this node's, for the Cluster page and
+//! `cluster doctor`.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
+use futures_util::future::join;
 use prost::Message as _;
 
 use super::{
@@ -29,6 +31,9 @@ pub struct Reachability {
     /// The hash of the node's configuration, which equals the asking node's if both configurations have the same
     /// content. It is `None` if the node did not answer, or runs a release that sends no hash.
     pub config_hash: Option<u64>,
+    /// The receivers whose destination files, such as a `url_file`, have another content on `node` than on the asking
+    /// node. It is `None` if they could not be compared.
+    pub other_destinations: Option<Vec<String>>,
 }
 
 /// The state and connectivity of one member, as another node sees it.
@@ -41,6 +46,9 @@ pub struct SeenMember {
     pub tcp: Option<bool>,
     pub udp_took: Option<Duration>,
     pub tcp_took: Option<Duration>,
+    /// Whether the node is known to withhold its alerts from this member, because its `--cluster.peer` does not lead
+    /// there.
+    pub is_unlisted: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -71,14 +79,22 @@ struct SeenMessage {
     udp_microseconds: Option<u64>,
     #[prost(uint64, optional, tag = "6")]
     tcp_microseconds: Option<u64>,
+    #[prost(bool, tag = "7")]
+    unlisted: bool,
 }
+
+/// A hash of each receiver's destination files, by the receiver's name. A receiver with an unreadable file is left out.
+type Destinations = BTreeMap<String, u64>;
 
 pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<Reachability> {
     let Some((view, me)) = membership.cluster().map(|cluster| (cluster.view(), cluster.name().to_owned())) else {
         return Vec::new();
     };
 
-    let others = membership.ask_all(|_| PeerRequest::Reachability, ANSWER_LIMIT).await;
+    let own_destinations = destinations(own);
+    let views = membership.ask_all(|_| PeerRequest::Reachability, ANSWER_LIMIT);
+    let (others, mut peers_destinations) = join(views, ask_for_destinations(membership, &own_destinations)).await;
+
     let mut all: Vec<Reachability> = others
         .into_iter()
         .map(|(node, response)| {
@@ -87,13 +103,48 @@ pub(super) async fn collect(membership: &Membership, own: &ConfigHashes) -> Vec<
                 _ => None,
             };
             let (sees, config_hash) = answer.unzip();
-            Reachability { node: (*node).to_owned(), sees, config_hash: config_hash.flatten() }
+            let other_destinations = differing(&own_destinations, peers_destinations.remove(&*node));
+            Reachability { node: (*node).to_owned(), sees, config_hash: config_hash.flatten(), other_destinations }
         })
         .collect();
 
-    all.push(Reachability { node: me, sees: Some(seen_members(&view)), config_hash: Some(own.text()) });
+    all.push(Reachability {
+        node: me,
+        sees: Some(seen_members(&view)),
+        config_hash: Some(own.text()),
+        other_destinations: Some(Vec::new()),
+    });
     all.sort_by(|a, b| a.node.cmp(&b.node));
     all
+}
+
+pub(super) fn destinations(own: &ConfigHashes) -> Destinations {
+    own.secret_files.load().destinations_by_receiver()
+}
+
+/// Returns the destinations of each peer that tells them. This is a request of its own, because not every peer may get
+/// its answer, and a long answer needs TCP, without which the peers' views must still arrive.
+async fn ask_for_destinations(membership: &Membership, own: &Destinations) -> BTreeMap<String, Destinations> {
+    if own.is_empty() {
+        return BTreeMap::new();
+    }
+
+    let answers = membership.ask_all(|_| PeerRequest::Destinations, ANSWER_LIMIT).await.into_iter();
+    let told = answers.filter_map(|(node, response)| match response {
+        Some(PeerResponse::Destinations(hashes)) => Some((node.to_string(), hashes)),
+        _ => None,
+    });
+    told.collect()
+}
+
+/// Returns the receivers that have a hash on both nodes, and not the same. Returns `None` if that is not known.
+fn differing(own: &Destinations, theirs: Option<Destinations>) -> Option<Vec<String>> {
+    if own.is_empty() {
+        return Some(Vec::new());
+    }
+
+    let others = theirs?.into_iter().filter(|(receiver, hash)| own.get(receiver).is_some_and(|own| own != hash));
+    Some(others.map(|(receiver, _)| receiver).collect())
 }
 
 pub(super) fn answer(view: &View, own: &ConfigHashes) -> PeerResponse {
@@ -108,6 +159,8 @@ fn seen_members(view: &View) -> Vec<SeenMember> {
         tcp: member.tcp,
         udp_took: member.udp_took,
         tcp_took: member.tcp_took,
+        // A peer that cannot be dialed is unlisted whatever `--cluster.peer` says.
+        is_unlisted: member.is_live() && member.tcp != Some(false) && view.unlisted.contains(&member.name),
     };
     view.all().into_iter().map(|(member, _)| member).filter(|member| !member.is_self).map(seen).collect()
 }
@@ -125,6 +178,7 @@ fn write(seen_members: &[SeenMember], own: &ConfigHashes) -> Bytes {
         tcp: seen.tcp,
         udp_microseconds: seen.udp_took.map(microseconds),
         tcp_microseconds: seen.tcp_took.map(microseconds),
+        unlisted: seen.is_unlisted,
     };
 
     let sees = seen_members.iter().map(message).collect();
@@ -149,6 +203,7 @@ fn read(bytes: &[u8], node: &str, own: &ConfigHashes) -> Option<(Vec<SeenMember>
         tcp: seen.tcp,
         udp_took: seen.udp_microseconds.map(Duration::from_micros),
         tcp_took: seen.tcp_microseconds.map(Duration::from_micros),
+        is_unlisted: seen.unlisted,
     };
     let sees = message.sees.into_iter().take(MEMBERS_MAX).filter(|seen| seen.name != node).map(member).collect();
 
@@ -177,6 +232,19 @@ mod tests {
     }
 
     #[test]
+    fn destinations_differ_only_if_both_nodes_have_read_them() {
+        let of = |hashes: &[(&str, u64)]| -> Destinations {
+            hashes.iter().map(|(receiver, hash)| ((*receiver).to_owned(), *hash)).collect()
+        };
+        let own = of(&[("chat", 1), ("own", 2), ("pager", 3)]);
+        let theirs = of(&[("chat", 1), ("pager", 4), ("theirs", 5)]);
+
+        assert_eq!(differing(&own, Some(theirs)), Some(vec!["pager".to_owned()]));
+        assert_eq!(differing(&own, None), None);
+        assert_eq!(differing(&of(&[]), None), Some(Vec::new()));
+    }
+
+    #[test]
     fn a_view_round_trips_and_garbage_is_rejected() {
         let seen = |name: &str, state, udp: Option<bool>, tcp| SeenMember {
             name: name.to_owned(),
@@ -185,6 +253,7 @@ mod tests {
             tcp,
             udp_took: udp.map(|_| Duration::from_micros(417)),
             tcp_took: None,
+            is_unlisted: name == "b",
         };
         let seen_members = vec![
             seen("b", MemberState::Alive, Some(true), None),

@@ -12,7 +12,7 @@ use std::sync::{
     atomic::{AtomicU64, Ordering},
 };
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use wire::{Origin, decode_shared, encode_shared};
 
@@ -26,6 +26,7 @@ use crate::{
     alert::{Alert, Change, Entry, Fingerprint, Labels, Source},
     base::{clock::Time, durations::CLOCK_WRONG, storage::snapshot::SnapshotError},
     cluster::{Digest, Missing, Scope},
+    config::secret_files::SecretFiles,
 };
 
 pub use persister::{AlertPersister, STORED_END_AGE_MAX};
@@ -86,6 +87,8 @@ pub struct ConfigHashes {
     text: AtomicU64,
     content: AtomicU64,
     destinations: ArcSwapOption<DestinationHashes>,
+    /// The configuration's secret files, which have a hash of each receiver's destination files.
+    pub secret_files: ArcSwap<SecretFiles>,
 }
 
 impl ConfigHashes {

@@ -8,13 +8,16 @@ use serde::Serialize;
 use super::{answer::Answer, serialized};
 
 /// One node's report on which of its peers it can reach.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReachabilityReport {
     pub node: String,
     /// The peers as `node` sees them. `None` if `node` did not answer.
     pub sees: Option<Vec<SeenPeer>>,
     /// The hash of the node's configuration, or `None` if it sent none. Only the web UI shows it.
     pub config_hash: Option<u64>,
+    /// The receivers whose destination files, such as a `url_file`, have another content on `node` than on this node.
+    /// `None` if they could not be compared.
+    pub other_destinations: Option<Vec<String>>,
 }
 
 /// The state of a peer as seen by the node that reports it.
@@ -29,6 +32,9 @@ pub struct SeenPeer {
     pub udp_took: Option<Duration>,
     /// The round-trip time of the peer's last answer over TCP.
     pub tcp_took: Option<Duration>,
+    /// Whether the reporting node is known to withhold its alerts, because its `--cluster.peer` does not lead to the
+    /// peer.
+    pub is_unlisted: bool,
 }
 
 /// A function that collects the reachability reports of all known nodes, including this one.
@@ -40,11 +46,14 @@ struct NodesView<'a> {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct NodeView<'a> {
     name: &'a str,
     state: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     sees: Option<Vec<PeerView<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    other_destinations: Option<&'a [String]>,
 }
 
 #[derive(Serialize)]
@@ -60,6 +69,8 @@ struct PeerView<'a> {
     udp_seconds: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tcp_seconds: Option<f64>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unlisted: bool,
 }
 
 impl<'a> NodeView<'a> {
@@ -68,6 +79,7 @@ impl<'a> NodeView<'a> {
             name: &report.node,
             state: if report.sees.is_some() { "answered" } else { "no answer" },
             sees: report.sees.as_ref().map(|peers| peers.iter().map(PeerView::of).collect()),
+            other_destinations: report.other_destinations.as_deref(),
         }
     }
 }
@@ -81,6 +93,7 @@ impl<'a> PeerView<'a> {
             tcp: peer.tcp,
             udp_seconds: peer.udp_took.as_ref().map(Duration::as_secs_f64),
             tcp_seconds: peer.tcp_took.as_ref().map(Duration::as_secs_f64),
+            unlisted: peer.is_unlisted,
         }
     }
 }
@@ -112,11 +125,16 @@ mod tests {
             tcp,
             udp_took: (udp == Some(true)).then_some(Duration::from_micros(417)),
             tcp_took: None,
+            is_unlisted: false,
         };
         api.set_reachability_source(Arc::new(move || {
             let sees = vec![peer("b\"", "alive", Some(true), None), peer("c", "down", Some(false), Some(false))];
             let all = [("a", Some(sees)), ("b\"", None)];
-            let all = all.map(|(node, sees)| ReachabilityReport { node: node.to_owned(), sees, config_hash: None });
+            let all = all.map(|(node, sees)| ReachabilityReport {
+                node: node.to_owned(),
+                sees,
+                ..ReachabilityReport::default()
+            });
             Box::pin(async move { all.to_vec() })
         }));
 

@@ -4,7 +4,7 @@
 use std::{net::IpAddr, sync::atomic::AtomicI64};
 
 use http::{Method, StatusCode};
-use prometheus::IntCounter;
+use prometheus::{IntCounter, IntGauge};
 
 use crate::{
     base::{clock::Clock, metrics::Metrics},
@@ -21,6 +21,7 @@ pub(super) struct FailedPosts {
     clock: Clock,
     known: [Failures; CODES.len()],
     other: Failures,
+    unauthorized_at: IntGauge,
     unreadable_minute: AtomicI64,
 }
 
@@ -49,6 +50,7 @@ impl FailedPosts {
             clock,
             known: CODES.map(failures),
             other: failures("other"),
+            unauthorized_at: metrics.alert_posts_unauthorized_timestamp_seconds.clone(),
             unreadable_minute: AtomicI64::default(),
         }
     }
@@ -62,6 +64,9 @@ impl FailedPosts {
 
         let failures = self.known.iter().find(|failures| failures.code == status.as_str()).unwrap_or(&self.other);
         failures.count.inc();
+        if status == StatusCode::UNAUTHORIZED {
+            self.unauthorized_at.set(self.clock.now().timestamp());
+        }
 
         // API v1 logs a line of its own.
         if status != StatusCode::GONE && is_new_minute(&failures.logged_minute, self.clock.now()) {

@@ -168,6 +168,11 @@ impl<'a> Context<'a> {
         self.handles.metrics.store_degraded.get() != 0
     }
 
+    /// Returns the Unix time at which a post of alerts last got 401, or 0 if none has.
+    pub fn last_unauthorized_post(&self) -> i64 {
+        self.handles.metrics.alert_posts_unauthorized_timestamp_seconds.get()
+    }
+
     fn turns_alerts_away(&self) -> bool {
         access::turns_alerts_away(
             self.handles.metrics.alert_posts_forbidden_timestamp_seconds.get(),

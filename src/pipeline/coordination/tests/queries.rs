@@ -45,7 +45,9 @@ async fn every_node_that_is_up_reports_which_peers_it_reaches() {
     let began = world.clock.monotonic();
     let reachability = world.node(2).coordinator.reachability().await;
     assert!(world.clock.monotonic() - began < secs(0.1), "who is out of seen is not waited for");
-    assert_eq!(reachability[0], Reachability { node: "n0".to_owned(), sees: None, config_hash: None });
+    let silent =
+        Reachability { node: "n0".to_owned(), sees: None, config_hash: None, other_destinations: Some(Vec::new()) };
+    assert_eq!(reachability[0], silent);
     assert_eq!(seen(&reachability, "n1", "n0").unwrap().state, MemberState::Down);
 }
 

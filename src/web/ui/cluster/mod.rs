@@ -2,6 +2,7 @@
 
 mod reachability;
 mod ready;
+mod sharing;
 
 use std::collections::BTreeSet;
 
@@ -25,13 +26,16 @@ use super::{
 };
 use crate::{
     alert::Fingerprint,
-    base::clock::delta,
+    base::clock::{Time, delta},
     cluster::{MemberlessAddress, Program},
     pipeline::{
         dispatch::{Dispatcher, IntegrationStatus},
         notify::peer::claims::ClaimPhase,
     },
-    web::api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
+    web::{
+        access,
+        api::{Answer, ClusterStatus, MemberStatus, ReachabilityReport},
+    },
 };
 
 /// A cluster with at least this many nodes is shown as a table, and a smaller one as a card for each node.
@@ -103,6 +107,8 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     let troubles = [
         cx.failed_reload_note(),
         config_mismatch_note(&cluster, &differing),
+        sharing::unlisted_note(&cluster, reports),
+        unauthorized_note(cx),
         failing_note(cx),
         discovery_note(&cluster),
         (matrix.has_faults && verdict.class.is_empty()).then(|| html!("<b>Not all connections between them work.</b>")),
@@ -114,13 +120,21 @@ pub fn page(cx: &Context<'_>, dispatcher: &Dispatcher, reports: &[ReachabilityRe
     } else if verdict.class.is_empty() && cluster.members.len() > 1 {
         verdict.texts.push(agreement(&cluster, reports));
     }
-    verdict.texts.extend(troubles.into_iter().flatten().chain(mixed_note(&cluster)));
+    let remarks = [
+        sharing::destinations_note(&cluster, reports),
+        sharing::uncompared_note(&cluster, reports),
+        mixed_note(&cluster),
+    ];
+    verdict.texts.extend(troubles.into_iter().chain(remarks).flatten());
+
+    let view_of =
+        |member: &MemberStatus| node(member, sharing::is_limited(&cluster, reports, &member.name), &request.time);
 
     let page = ClusterPage {
         layout: cx.layout(Tab::Cluster, "Cluster"),
         verdict,
         as_table: cluster.members.len() >= TABLE_FROM,
-        nodes: cluster.members.iter().map(|member| node(member, &request.time)).collect(),
+        nodes: cluster.members.iter().map(view_of).collect(),
         matrix,
         groups: offered.collect(),
         orders: chosen.map(|group| orders(cx, dispatcher, group)).unwrap_or_default(),
@@ -140,6 +154,20 @@ fn differing<'c>(cluster: &'c ClusterStatus, reports: &'c [ReachabilityReport]) 
         .chain(cluster.mismatched_peers.iter().filter(unknown))
         .map(String::as_str)
         .collect()
+}
+
+fn unauthorized_note(cx: &Context<'_>) -> Option<Html> {
+    let time = &cx.request.time;
+    let last = cx.last_unauthorized_post();
+    if !access::turns_alerts_away(last, time.now.timestamp()) {
+        return None;
+    }
+
+    Some(html!(
+        "<b>Posts of alerts to this node get 401</b>, the last at {}. Give their sender a login, which in Prometheus \
+         is <code>basic_auth</code>. The log names the sender.",
+        time.clock(Time::from_timestamp(last, 0)?)
+    ))
 }
 
 fn failing_note(cx: &Context<'_>) -> Option<Html> {
@@ -345,7 +373,7 @@ fn mixed_note(cluster: &ClusterStatus) -> Option<Html> {
     })
 }
 
-fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
+fn node(member: &MemberStatus, withholds_alerts: bool, time: &LocalTime) -> NodeView {
     let tag = match member.state {
         "alive" => tag("good", "up", "alive"),
         "suspect" => tag("warn", "half", "does not answer, maybe down"),
@@ -369,7 +397,7 @@ fn node(member: &MemberStatus, time: &LocalTime) -> NodeView {
         ("program", Some(Html::of(program))),
         ("version", Some(if member.is_self { html!("{}, this node", version) } else { version })),
         ("clock", of_others(member.clock_offset.map(clock_offset))),
-        ("in sync", of_others(Some(Html::of(sync_state(member))))),
+        ("in sync", of_others(Some(Html::of(sync_state(member, withholds_alerts))))),
         ("last exchange", of_others(Some(exchange))),
         ("round trip", of_others(member.round_trip.map(round_trip).map(Html::of))),
     ];
@@ -388,11 +416,12 @@ fn clock_offset(offset: TimeDelta) -> Html {
     if ms.abs() >= 1_000 { html!("<span class=\"warn\">{}</span>", text) } else { html!("<span>{}</span>", text) }
 }
 
-fn sync_state(member: &MemberStatus) -> String {
+fn sync_state(member: &MemberStatus, withholds_alerts: bool) -> String {
     let waits = usize::try_from(member.unacknowledged).unwrap_or(usize::MAX);
     let confirms = member.program == Program::Carillon && member.last_exchange.is_some();
 
     match (member.state, waits) {
+        ("alive", 0) if confirms && withholds_alerts => "not all alerts are shared".to_owned(),
         ("alive", 0) if confirms => "yes".to_owned(),
         ("down", _) | (_, 0) => "not known".to_owned(),
         _ => format!("{} not acknowledged yet", count(waits, "change", "changes")),

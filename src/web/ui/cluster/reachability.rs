@@ -246,7 +246,7 @@ fn advice(reports: &Reports<'_>, cluster: &ClusterStatus) -> Vec<Html> {
             }
         } else if peer.tcp == Some(false) {
             all.push(html!(
-                "<b>TCP from {} to {} is not answered.</b> Large changes cannot travel this way. Check the \
+                "<b>TCP from {} to {} is not answered.</b> Alerts and large changes cannot travel this way. Check the \
                  firewall for TCP from {} to {}.",
                 a,
                 b,
@@ -302,7 +302,7 @@ mod tests {
     }
 
     fn peer(name: &str, state: &'static str, udp: Option<bool>, tcp: Option<bool>) -> SeenPeer {
-        SeenPeer { name: name.into(), state, udp, tcp, udp_took: None, tcp_took: None }
+        SeenPeer { name: name.into(), state, udp, tcp, udp_took: None, tcp_took: None, is_unlisted: false }
     }
 
     fn healthy(name: &str) -> SeenPeer {
@@ -310,7 +310,7 @@ mod tests {
     }
 
     fn report(node: &str, sees: Option<Vec<SeenPeer>>) -> ReachabilityReport {
-        ReachabilityReport { node: node.into(), sees, config_hash: None }
+        ReachabilityReport { node: node.into(), sees, ..ReachabilityReport::default() }
     }
 
     /// The rows as text, without tags.
