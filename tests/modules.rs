@@ -67,7 +67,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("web/ui/status", "receivers send_test"),
     (
         "carillonctl",
-        "terminal table settings error model output parse args server context configuration rehearsing past alert \
+        "terminal table settings error model output parse args server nodes context configuration rehearsing past alert \
          silence receiver cluster doctor drill commands help arg_scanner complete command_line",
     ),
     (

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use clap::ArgAction;
 
-use super::{error::LineError, help::suggest};
+use super::{error::LineError, help::suggest, settings};
 
 /// The name of the subcommand `migrate`, whose arguments the scanner passes on unchecked. They are the flags of an
 /// Alertmanager server, not those of this program.
@@ -20,6 +20,9 @@ pub struct ArgScanner<'t> {
     typed: &'t clap::Command,
     /// The rewritten arguments so far, with default subcommands inserted.
     words: Vec<String>,
+    /// The repeatable global flags with their values. They all go after the last subcommand, because clap would drop
+    /// those before a subcommand if there is one after it.
+    repeatable_globals: Vec<String>,
     /// The position in the rewritten command line just after the last subcommand's name. Default flags from amtool's
     /// settings files are inserted there.
     end_of_commands: usize,
@@ -58,6 +61,7 @@ impl<'t> ArgScanner<'t> {
             command: tree,
             typed: tree,
             words: Vec::new(),
+            repeatable_globals: Vec::new(),
             end_of_commands: 0,
             given: Vec::new(),
             positionals: 0,
@@ -119,9 +123,11 @@ impl<'t> ArgScanner<'t> {
     }
 
     fn step(&mut self, arg: &str) {
-        if self.open_flag.is_some() && (arg == "-" || !arg.starts_with('-')) {
+        if let Some(flag) = self.open_flag
+            && (arg == "-" || !arg.starts_with('-'))
+        {
             self.open_flag = None;
-            self.words.push(arg.to_owned());
+            self.push_for(flag, arg);
         } else if self.open_flag.is_some() {
             self.report(format!("expected argument for flag '{}'", self.open_flag_text));
         } else if arg == "--" {
@@ -180,7 +186,14 @@ impl<'t> ArgScanner<'t> {
         if value.is_none() && needs_value(flag) {
             self.open(flag, arg);
         }
-        self.words.push(arg.to_owned());
+        self.push_for(flag, arg);
+    }
+
+    /// Appends `word`, which is the long form of `flag` or its value.
+    fn push_for(&mut self, flag: &clap::Arg, word: &str) {
+        let is_repeatable_global = flag.is_global_set() && matches!(flag.get_action(), ArgAction::Append);
+        let words = if is_repeatable_global { &mut self.repeatable_globals } else { &mut self.words };
+        words.push(word.to_owned());
     }
 
     fn shorts(&mut self, arg: &str, shorts: &str) {
@@ -289,7 +302,10 @@ impl<'t> ArgScanner<'t> {
             return Err(LineError::Wrong(mistake));
         }
 
-        let ArgScanner { command, words, end_of_commands, given, asks_for_help, .. } = self;
+        let ArgScanner { command, mut words, repeatable_globals, end_of_commands, given, asks_for_help, .. } = self;
+        if !asks_for_help {
+            words.splice(end_of_commands..end_of_commands, repeatable_globals);
+        }
         Ok(Line { command, words, end_of_commands, given, from_settings: Vec::new(), asks_for_help })
     }
 }
@@ -298,7 +314,18 @@ impl Line<'_> {
     /// Inserts the values from the settings files for flags that are not on the command line. Entries of `defaults` for
     /// flags that this command lacks are skipped, since they may be meant for other commands.
     pub fn add_defaults(&mut self, defaults: &BTreeMap<String, String>) -> Result<(), LineError> {
-        for (name, value) in defaults.iter().filter(|(name, _)| !self.given.contains(name)) {
+        if let Some(urls) = defaults.get(settings::URLS)
+            && !self.given.iter().any(|name| name == settings::URL)
+        {
+            let flags = urls.split_whitespace().map(|url| format!("--{}={url}", settings::URL));
+            self.words.splice(self.end_of_commands..self.end_of_commands, flags);
+            self.from_settings.push(settings::URL.to_owned());
+        }
+
+        for (name, value) in defaults {
+            if self.given.contains(name) || self.from_settings.contains(name) {
+                continue;
+            }
             // Scripts parse the text of `check-config`, which amtool prints whatever `output` is set to.
             if name == "output" && self.command.get_name() == "check-config" {
                 continue;

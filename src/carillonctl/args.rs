@@ -20,9 +20,10 @@ pub struct Globals {
     /// Print the requests to the server on standard error.
     #[arg(short, long, global = true)]
     pub verbose: bool,
-    /// The server, http://host:port with a path prefix if there is one.
-    #[arg(long = "alertmanager.url", value_name = "URL", global = true)]
-    pub url: Option<String>,
+    /// The server, http://host:port with a path prefix if there is one. Repeat it for each node of a cluster: alert add
+    /// posts to all, and other commands use the first that is ready.
+    #[arg(id = "alertmanager.url", long = "alertmanager.url", value_name = "URL", global = true)]
+    pub urls: Vec<String>,
     /// Form of the output.
     #[arg(short, long, value_name = "FORM", default_value = "simple", global = true)]
     pub output: Output,
@@ -295,7 +296,7 @@ pub struct DoctorArgs {
     /// Have each node send a test notification to this receiver, and resolve it. These are real notifications.
     #[arg(long, value_name = "NAME")]
     pub receiver: Option<String>,
-    /// URLs of the nodes, if possible of all; by default --alertmanager.url.
+    /// URLs of the nodes, if possible of all; by default those of --alertmanager.url.
     #[arg(value_name = "URL")]
     pub urls: Vec<String>,
 }

@@ -61,6 +61,7 @@ pub fn read(
     };
 
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| amtool_error(&error))?;
+    cli.globals.urls.retain(|url| !url.is_empty());
     cli.globals.given = line.given;
     cli.globals.from_settings = line.from_settings;
     cli.globals.command_hint = command_hint;
@@ -261,6 +262,23 @@ mod tests {
 
         let required = [("template.glob", "x"), ("template.text", "y")];
         assert!(with(&["template", "render"], &required).is_ok());
+    }
+
+    #[test]
+    fn addresses_keep_their_order_wherever_they_stand_and_replace_those_of_the_settings() {
+        let settings = [("alertmanager.url", "x"), ("alertmanager.urls", " y  z\n")];
+        let urls = |line: &str| with(&Vec::from_iter(line.split(' ')), &settings).unwrap().globals.urls;
+
+        assert_eq!(urls("alert add A"), ["y", "z"]);
+        assert_eq!(urls("alert --alertmanager.url=a"), ["a"]);
+        assert_eq!(urls("alert --alertmanager.url="), [""; 0]);
+        assert_eq!(
+            urls("--alertmanager.url=a alert --alertmanager.url b add A --alertmanager.url=c -- B"),
+            ["a", "b", "c"]
+        );
+        assert_eq!(urls("--alertmanager.url a cluster doctor b"), ["a"]);
+        assert_eq!(with(&["alert"], &settings[..1]).unwrap().globals.urls, ["x"]);
+        assert!(cli(&["--alertmanager.url=a", "help", "silence", "add"]).unwrap_err().contains("--comment"));
     }
 
     #[test]

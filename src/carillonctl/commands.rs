@@ -17,7 +17,8 @@ use super::{
 /// Default values of flags are read from files in YAML, a flag's name and its value a line:
 /// $HOME/.config/amtool/config.yml and /etc/amtool/config.yml, and where Debian's amtool looks:
 /// $HOME/.config/prometheus/amtool.yml and /etc/prometheus/amtool.yml. If several of them name a flag, the
-/// first file counts. The command line overrides all of them.
+/// first file counts. The command line overrides all of them. The key alertmanager.urls takes the
+/// addresses of all nodes of a cluster, with spaces between them.
 #[derive(Debug, Parser)]
 #[command(name = "carillonctl", disable_version_flag = true, subcommand_required = true, max_term_width = 100)]
 pub struct Cli {

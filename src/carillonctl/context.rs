@@ -1,6 +1,6 @@
 //! The context that every command receives: the global flags and the clock.
 
-use super::{args::Globals, error::CtlError, server::Server, terminal};
+use super::{args::Globals, error::CtlError, nodes, server::Server, terminal};
 use crate::{
     alert::matcher::ParseMode,
     base::clock::Clock,
@@ -22,8 +22,19 @@ impl Context {
         Ok(Context { globals, mode, began: clock.monotonic(), clock })
     }
 
+    /// Returns a client for `--alertmanager.url`, or for the first ready node if there are several. Warns if the server
+    /// has another version, unless `--no-version-check` is set.
     pub async fn server(&self) -> Result<Server, CtlError> {
-        Server::connect(&self.globals).await
+        let server = match self.globals.urls.as_slice() {
+            [] => return Err(CtlError::NoUrl),
+            [url] => Server::at(url, &self.globals)?,
+            _ => nodes::first_ready(&self.globals).await?,
+        };
+
+        if self.globals.version_check {
+            server.compare_versions().await;
+        }
+        Ok(server)
     }
 
     pub fn load_options(&self) -> LoadOptions {
@@ -64,6 +75,6 @@ impl Context {
     }
 
     pub fn has_url(&self) -> bool {
-        self.globals.url.as_ref().is_some_and(|url| !url.is_empty())
+        !self.globals.urls.is_empty()
     }
 }

@@ -57,6 +57,9 @@ pub enum CtlError {
     TwoCredentials,
     #[error("{0}")]
     Http(String),
+    /// Each of several nodes has failed, with one of these errors.
+    #[error("all {} nodes have failed:\n{}", .0.len(), .0.join("\n"))]
+    AllNodes(Vec<String>),
     #[error(transparent)]
     Server(#[from] ServerError),
     #[error(transparent)]

@@ -2,8 +2,9 @@
 //!
 //! `commands` and `args` declare the commands and flags. `command_line` parses the arguments into a [`Cli`], with the
 //! default values from `settings`, and [`run`] calls the command's module with a `context`. Commands send requests
-//! through `server`, which returns the types of `model`, and print through `table` and `output`. Every failure becomes
-//! a [`CtlError`]. `help` has the pages of `--help`, and the suggestions after a mistake.
+//! through `server`, which returns the types of `model`, and print through `table` and `output`. `nodes` chooses among
+//! several addresses. Every failure becomes a [`CtlError`].
+//! `help` has the pages of `--help`, and the suggestions after a mistake.
 //!
 //! A running server is reached over its HTTP API only. The commands in `configuration` load files with the server's own
 //! code. The commands in `rehearsing` run the server's pipeline in virtual time without sending anything, which is
@@ -23,6 +24,7 @@ mod drill;
 mod error;
 mod help;
 mod model;
+mod nodes;
 mod output;
 mod parse;
 mod past;

@@ -120,25 +120,10 @@ pub struct Server {
 }
 
 impl Server {
-    /// Creates a client for `--alertmanager.url`. Warns if the server has another version, unless `--no-version-check`
-    /// is set.
+    /// Creates a client for `url`.
     ///
     /// # Errors
-    /// The URL is missing or invalid, or the HTTP configuration is invalid.
-    pub async fn connect(globals: &Globals) -> Result<Self, CtlError> {
-        let url = globals.url.as_deref().filter(|url| !url.is_empty()).ok_or(CtlError::NoUrl)?;
-        let server = Server::at(url, globals)?;
-
-        if globals.version_check {
-            server.compare_versions().await;
-        }
-        Ok(server)
-    }
-
-    /// Creates a client for any URL, without comparing versions.
-    ///
-    /// # Errors
-    /// See [`Server::connect`].
+    /// The URL or the HTTP configuration is invalid.
     pub fn at(url: &str, globals: &Globals) -> Result<Self, CtlError> {
         Server::named(url, "", globals)
     }
@@ -147,7 +132,7 @@ impl Server {
     /// valid for that host.
     ///
     /// # Errors
-    /// See [`Server::connect`].
+    /// See [`Server::at`].
     pub fn at_address(url: &str, address: IpAddr, globals: &Globals) -> Result<Self, CtlError> {
         let Ok(mut parsed) = Url::parse(url) else { return Server::at(url, globals) };
         let host = parsed.host_str().unwrap_or_default().to_owned();
@@ -434,7 +419,7 @@ impl Server {
 
     /// Warns if the server's major or minor version differs from this program's. A failed request is ignored, because
     /// the command's own request will report the failure.
-    async fn compare_versions(&self) {
+    pub async fn compare_versions(&self) {
         let Ok(status) = self.status().await else { return };
         let theirs = status.value.version.version;
 

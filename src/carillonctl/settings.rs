@@ -20,6 +20,11 @@ const HOME: [&str; 2] = [".config/amtool/config.yml", ".config/prometheus/amtool
 const SYSTEM: [&str; 2] = ["/etc/amtool/config.yml", "/etc/prometheus/amtool.yml"];
 /// The former key of the setting `require-comment`, and its current key.
 const LEGACY: (&str, &str) = ("comment_required", "require-comment");
+/// The flag, and the key, for the address of a server.
+pub const URL: &str = "alertmanager.url";
+/// The key for several addresses, which are one string with spaces, because amtool refuses a file with a list. It takes
+/// precedence over [`URL`] in the same file, which amtool still needs.
+pub const URLS: &str = "alertmanager.urls";
 
 /// A settings file cannot be read or parsed.
 #[derive(Debug, thiserror::Error)]
@@ -39,7 +44,7 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
     let of_user = HOME.iter().filter_map(|name| home.map(|home| home.join(name)));
     let of_system = SYSTEM.iter().map(PathBuf::from);
 
-    let mut all = BTreeMap::new();
+    let mut all: BTreeMap<String, String> = BTreeMap::new();
     for path in of_user.chain(of_system) {
         let text = match files::read_config_text(&path) {
             Ok(text) => text,
@@ -47,7 +52,11 @@ pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsErr
             Err(source) => return Err(SettingsError::Read { path, source }),
         };
 
-        let read = parse(&text).map_err(|why| SettingsError::Wrong { path, why })?;
+        let mut read = parse(&text).map_err(|why| SettingsError::Wrong { path, why })?;
+        let is_blank = read.get(URLS).is_some_and(|urls| urls.trim().is_empty());
+        if is_blank || all.contains_key(URL) {
+            read.remove(URLS);
+        }
         for (name, value) in read {
             all.entry(name).or_insert(value);
         }
@@ -91,6 +100,23 @@ mod tests {
         let settings = load(Some(home.path())).unwrap();
         let get = |name: &str| settings.get(name).map(String::as_str);
         assert_eq!((get("output"), get("author"), get("require-comment")), (Some("json"), Some("me"), Some("false")));
+    }
+
+    #[test]
+    fn one_address_in_an_earlier_file_wins_over_several_in_a_later_one() {
+        let urls = |first: &str| {
+            let home = tempfile::tempdir().unwrap();
+            for (name, text) in HOME.iter().zip([first, "alertmanager.urls: b c"]) {
+                let path = home.path().join(name);
+                std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+                std::fs::write(path, text).unwrap();
+            }
+            load(Some(home.path())).unwrap().remove(URLS)
+        };
+
+        assert_eq!(urls("alertmanager.url: a"), None);
+        assert_eq!(urls("alertmanager.urls: ' '").as_deref(), Some("b c"));
+        assert_eq!(urls("{alertmanager.url: a, alertmanager.urls: a d}").as_deref(), Some("a d"));
     }
 
     #[test]

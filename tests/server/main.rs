@@ -8,6 +8,7 @@ mod compatibility;
 mod config_files;
 mod ctl;
 mod ctl_habits;
+mod ctl_nodes;
 mod ctl_terminal;
 mod damage;
 mod decisions;

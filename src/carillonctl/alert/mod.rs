@@ -14,7 +14,7 @@ use super::{
     context::Context,
     error::CtlError,
     model::{Alert, Item},
-    output, parse,
+    nodes, output, parse,
     server::AlertFilter,
     table::Table,
     terminal::{self, Paint},
@@ -117,10 +117,10 @@ fn all(labels: &BTreeMap<String, String>) -> String {
     texts.join(" ")
 }
 
-/// Runs `alert add`: posts one alert.
+/// Runs `alert add`: posts one alert, to each node if there are several.
 ///
 /// # Errors
-/// A label or a time is invalid, or the server rejects the alert.
+/// A label or a time is invalid, or no server accepts the alert.
 pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError> {
     let labels = parse::pairs(context.mode, &parse::with_alertname(context.mode, &args.labels))?;
     let annotations = parse::pairs(context.mode, &args.annotation)?;
@@ -134,6 +134,9 @@ pub async fn add(args: &AlertAddArgs, context: &Context) -> Result<(), CtlError>
         }
     }
 
-    let server = context.server().await?;
-    Ok(server.post_alerts(&json!([alert])).await?)
+    let alerts = json!([alert]);
+    if context.globals.urls.len() > 1 {
+        return nodes::post_alerts(&context.globals, &alerts).await;
+    }
+    Ok(context.server().await?.post_alerts(&alerts).await?)
 }

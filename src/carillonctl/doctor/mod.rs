@@ -31,7 +31,7 @@ use crate::{base::clock::Clock, web::access};
 /// # Errors
 /// No URL is given, or problems were found (and printed).
 pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let urls = if args.urls.is_empty() { context.globals.url.clone().into_iter().collect() } else { args.urls.clone() };
+    let urls = if args.urls.is_empty() { &context.globals.urls } else { &args.urls };
     if urls.is_empty() {
         return Err(CtlError::NoUrl);
     }
