@@ -34,6 +34,8 @@ pub fn turns_alerts_away(last_refusal: i64, now: i64) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
     Read,
+    /// Reading `/metrics`, which Prometheus does with the login that posts its alerts.
+    Scrape,
     Silence,
     PostAlerts,
     /// Reloading the configuration, or sending a test notification.
@@ -108,7 +110,9 @@ impl Visitor {
     pub fn may(&self, need: Need) -> Result<(), String> {
         let User { name, is_author: is_proxied, rights } = &self.user;
         match (self.role, need) {
-            (Role::SendOnly, Need::PostAlerts) | (Role::Full | Role::ReadOnly | Role::Unnamed, Need::Read) => Ok(()),
+            (_, Need::Scrape)
+            | (Role::SendOnly, Need::PostAlerts)
+            | (Role::Full | Role::ReadOnly | Role::Unnamed, Need::Read) => Ok(()),
             (Role::UnnamedSender, Need::Silence) => {
                 Err("The proxy has named no user in --web.user-header, so this request may not change silences."
                     .to_owned())
@@ -116,7 +120,7 @@ impl Visitor {
             (Role::Unnamed, _) => {
                 Err("The proxy has named no user in --web.user-header, so this request may only read.".to_owned())
             }
-            (Role::SendOnly, _) => Err("This login may only post alerts.".to_owned()),
+            (Role::SendOnly, _) => Err("This login may only post alerts and read /metrics.".to_owned()),
             (Role::ReadOnly, _) => Err("This login may read only.".to_owned()),
             (Role::Full, Need::Silence) if rights.are_none() => Err(self.user.refusal("").to_string()),
             // A posted alert can resolve or inhibit those of other teams.

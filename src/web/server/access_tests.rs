@@ -33,9 +33,10 @@ const SILENCE: &str = "++-+---";
 const POST: &str = "+--++-+";
 const OPERATE: &str = "+--++--";
 
-/// The expected access for each route that changes something, by method and metric label. All other routes are expected
-/// to have `READ`.
-const VERDICTS: [(&str, &str); 13] = [
+/// The expected access for the metrics and for each route that changes something, by method and metric label. All other
+/// routes are expected to have `READ`.
+const VERDICTS: [(&str, &str); 14] = [
+    ("GET /metrics", "+++++++"),
     ("POST /api/v2/alerts", POST),
     ("POST /api/v2/silences", SILENCE),
     ("DELETE /api/v2/silence/{silenceID}", SILENCE),

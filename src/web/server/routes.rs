@@ -150,6 +150,7 @@ impl Routes {
             Target::Api(path) => api::need(method, path),
             Target::Ui(endpoint) => Some(endpoint.need(method)),
             Target::Page(Page::Reload, _) => Some(Need::Operate),
+            Target::Page(Page::Metrics, _) => Some(Need::Scrape),
             _ => None,
         };
         need.unwrap_or(if method.is_safe() { Need::Read } else { Need::PostAlerts })

@@ -242,7 +242,7 @@ impl Service {
         let path = request.uri().path();
         let need = self.routes.need(method, path);
         if self.api.shadow.is_some() {
-            if need == Need::Read {
+            if matches!(need, Need::Read | Need::Scrape) {
                 visitor.user.rights = Rights::NONE;
             } else if !matches!(self.routes.target(method, path), Target::Page(Page::Reload, _)) {
                 return api::forbidden("This is a shadow, which only reads. Send this to its Alertmanager.");
