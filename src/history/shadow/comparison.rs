@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::record::{Fallback, Sent};
 use crate::{base::clock::Time, go::text::format_go_duration, history::merged::report::ReportOptions};
 
+/// The maximum number of receivers that a remark names.
+const NAMED_MAX: usize = 100;
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Comparison {
@@ -22,6 +25,8 @@ pub struct Comparison {
     /// checked. `None` if there is nothing to warn of.
     pub configurations: Option<String>,
     pub receivers: Vec<Tally>,
+    /// The configured receivers for which neither program was seen to notify a firing. Empty if nothing was compared.
+    pub never_notified: Vec<String>,
     /// The alert firings that only one of Alertmanager and Carillon notified, or that one of them notified late. Those
     /// that Carillon missed come first. Among differences of the same kind, the newest comes first.
     pub differences: Vec<Difference>,
@@ -189,12 +194,13 @@ impl Comparison {
         all.into_iter().filter(|(_, list)| !list.is_empty()).collect()
     }
 
-    /// Returns the footnotes of the report that compares Carillon with Alertmanager. They name the templates that
-    /// failed, and say how many alerts were not listed. If Alertmanager's notification log was unreadable for a time,
-    /// they also give both programs' total notifications in that time.
+    /// Returns the footnotes of the report that compares Carillon with Alertmanager. They name the receivers that
+    /// were never notified and the templates that failed, and say how many alerts were not listed. If Alertmanager's
+    /// notification log was unreadable for a time, they also give both programs' total notifications in that time.
     #[must_use]
     pub fn remarks(&self, options: &ReportOptions) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.rough.as_ref().map(rough_text));
+        remarks.extend(never_notified_text(&self.never_notified));
         for Fallback { at, fault, receiver, integration, count } in &self.fallbacks {
             remarks.push(format!(
                 "Messages to {receiver} {integration} that would have had a fallback text: {count}. \
@@ -208,6 +214,12 @@ impl Comparison {
         }
         remarks
     }
+}
+
+fn never_notified_text(receivers: &[String]) -> Option<String> {
+    let (named, others) = receivers.split_at(receivers.len().min(NAMED_MAX));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    (!named.is_empty()).then(|| format!("Never seen notified, so not compared: {}{more}.", named.join(", ")))
 }
 
 fn rough_text(by_kind: &BTreeMap<String, Sent>) -> String {

@@ -12,7 +12,7 @@ mod record;
 mod tallying;
 mod verdict;
 
-use std::{cell::Cell, io, sync::Arc};
+use std::{cell::Cell, collections::BTreeSet, io, sync::Arc};
 
 use chrono::TimeDelta;
 use parking_lot::Mutex;
@@ -29,10 +29,13 @@ use super::{
     decision_log::{DecisionsConfig, Query},
     merged::report::ReportOptions,
 };
-use crate::base::{
-    blocking,
-    clock::{Time, delta},
-    storage::Disk,
+use crate::{
+    base::{
+        blocking,
+        clock::{Time, delta},
+        storage::Disk,
+    },
+    config::Config,
 };
 
 const DIRECTORY: &str = "firings";
@@ -142,14 +145,23 @@ impl ShadowLog {
     }
 
     /// Reads the stored data and compares Carillon's notifications with Alertmanager's. It covers the alert firings
-    /// that match `query` and began in the query's period.
+    /// that match `query` and began in the query's period. `config` says which receivers could have been notified.
     #[must_use]
-    pub fn compare(&self, query: &Query, options: &ReportOptions, now: Time) -> Comparison {
-        let comparison = blocking::run(|| self.compare_files(query, options, now));
+    pub fn compare(&self, query: &Query, config: &Config, options: &ReportOptions, now: Time) -> Comparison {
+        let has_integration = |name: &&str| config.receiver(name).is_some_and(|it| !it.integrations.is_empty());
+        let receivers: BTreeSet<&str> = config.route.used_receivers().into_iter().filter(has_integration).collect();
+
+        let comparison = blocking::run(|| self.compare_files(query, &receivers, options, now));
         Comparison { of: self.of.clone(), trouble: self.status.lock().trouble.clone(), ..comparison }
     }
 
-    fn compare_files(&self, query: &Query, options: &ReportOptions, now: Time) -> Comparison {
+    fn compare_files(
+        &self,
+        query: &Query,
+        receivers: &BTreeSet<&str>,
+        options: &ReportOptions,
+        now: Time,
+    ) -> Comparison {
         let since = query.since.unwrap_or_default();
         let first = hour_of(since.checked_sub_signed(TimeDelta::hours(1)).unwrap_or_default());
         let files = self.files();
@@ -161,7 +173,7 @@ impl ShadowLog {
         let coverage = Coverage::new(readings, since, query.until.unwrap_or(now), now);
 
         let others = names.flat_map(|name| self.read_lines(name, false, &is_damaged));
-        let mut comparison = tallying::compare(others.rev(), &coverage, query, options, now);
+        let mut comparison = tallying::compare(others.rev(), &coverage, query, receivers, options, now);
         if is_damaged.get() {
             comparison.gaps.push("A part of the shadow's record cannot be read.".to_owned());
         }

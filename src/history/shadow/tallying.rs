@@ -66,6 +66,8 @@ impl List {
 #[derive(Default)]
 struct Sums {
     tallies: BTreeMap<String, Tally>,
+    /// The receivers that either program has notified.
+    notified: BTreeSet<String>,
     differences: List,
     uncompared: List,
     stale_repeats: List,
@@ -75,11 +77,12 @@ struct Sums {
 
 /// Compares Carillon's notifications with Alertmanager's, for the alert firings that match `query` and began in the
 /// period of `coverage`. `lines` are the stored observations. They must come newest first, because only the last line
-/// about a firing counts.
+/// about a firing counts. `configured` names the receivers that can be notified.
 pub(super) fn compare(
     lines: impl Iterator<Item = Line>,
     coverage: &Coverage,
     query: &Query,
+    configured: &BTreeSet<&str>,
     options: &ReportOptions,
     now: Time,
 ) -> Comparison {
@@ -104,8 +107,12 @@ pub(super) fn compare(
     }
 
     let has_verdict = sums.tallies.values().any(|tally| tally.both + tally.different() > 0);
+    let compared = coverage.has_compared || has_verdict;
+    let never_notified = configured.iter().filter(|name| is_wanted(name) && !sums.notified.contains(**name));
+    let never_notified = if compared { never_notified.map(ToString::to_string).collect() } else { Vec::new() };
     Comparison {
-        compared: coverage.has_compared || has_verdict,
+        compared,
+        never_notified,
         configurations: coverage.configurations_text(options),
         receivers: sums.tallies.into_iter().map(|(receiver, tally)| Tally { receiver, ..tally }).collect(),
         unlisted: sums.differences.left_out() + sums.uncompared.left_out() + sums.stale_repeats.left_out(),
@@ -134,6 +141,9 @@ impl Sums {
                 ..Difference::default()
             };
             self.add_stale_repeat(notices, named);
+            if !notices.alertmanager.is_empty() || !notices.carillon.is_empty() {
+                self.notified.insert(receiver.clone());
+            }
 
             let integrations = notices.alertmanager.keys().chain(notices.carillon.keys());
             let worst = integrations
@@ -174,6 +184,7 @@ impl Sums {
     fn add_unseen(&mut self, Unseen { at, group, receiver, integration, count }: Unseen) {
         let verdict = Verdict::Uncompared(Inconclusive::Unseen);
         self.count(&receiver, verdict, count);
+        self.notified.insert(receiver.clone());
 
         let one = Difference {
             unseen: Some(format!("{count} of the group {group}")),
@@ -256,6 +267,26 @@ mod tests {
             assert_eq!(listed(theirs, &[]).alertmanager, Some(at(110)));
             assert_eq!(listed(theirs, &[300, 300]).alertmanager, Some(at(110)));
         }
+    }
+
+    #[test]
+    fn receivers_that_neither_program_notified_are_named_if_anything_was_compared() {
+        let notified = BTreeMap::from([("webhook[0]".to_owned(), at(110))]);
+        let receivers = [
+            ("chat", Notices { alertmanager: notified.clone(), carillon: notified, ..Notices::default() }),
+            ("muted", Notices::default()),
+        ];
+        let receivers = receivers.map(|(name, notices)| (name.to_owned(), notices)).into();
+        let firing = SeenFiring { from: at(100), active_since: Some(at(100)), receivers, ..SeenFiring::default() };
+
+        let options = ReportOptions::default();
+        let remarks = |lines: Vec<Line>| {
+            let coverage = Coverage::new(std::iter::empty(), at(0), at(1000), at(1000));
+            let configured = ["chat", "muted", "pager"].into();
+            compare(lines.into_iter(), &coverage, &Query::default(), &configured, &options, at(1000)).remarks(&options)
+        };
+        assert_eq!(remarks(vec![Line::Firing(firing)]), ["Never seen notified, so not compared: muted, pager."]);
+        assert_eq!(remarks(Vec::new()), [""; 0]);
     }
 
     #[test]

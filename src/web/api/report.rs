@@ -51,7 +51,8 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let report = Report::of(&history, since, &options, &handles.silences.all(), handles.silences.kept_from(now));
     drop(history);
 
-    let shadow = handles.shadow.as_ref().map(|log| log.compare(&query, &options, now));
+    let shadow =
+        handles.shadow.as_ref().map(|log| log.compare(&query, &handles.config.load_full().config, &options, now));
     let report = Report { heartbeats_left_out, shadow, ..report };
 
     if format == "csv" {

@@ -185,7 +185,8 @@ pub fn play(life: &Life, flags: &str) -> Outcome {
     assert!(running.reader.try_join_next().is_none(), "the shadow's task has died");
 
     let log = running.node.api.shadow.as_ref().unwrap();
-    let report = log.compare(&Query::default(), &ReportOptions::default(), wall(life.length + SECOND));
+    let config = &running.node.api.config.load_full().config;
+    let report = log.compare(&Query::default(), config, &ReportOptions::default(), wall(life.length + SECOND));
     let ours = trial.mentions.lock().clone();
     Outcome { theirs, ours, logged, report }
 }

@@ -192,7 +192,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         Report::of(&before, before.from, &report_options, &all, silences.kept_from(now))
     });
 
-    let mut shadow = cx.shadow().map(|log| log.compare(&search.query, &report_options, now));
+    let mut shadow = cx.shadow().map(|log| log.compare(&search.query, cx.config, &report_options, now));
     shorten_integrations(cx, &mut report, shadow.as_mut());
     report.receivers.sort_by_key(|row| Reverse(row.firing));
     let tallies = shadow.as_ref().map_or(&[][..], |shadow| shadow.receivers.as_slice());
