@@ -91,7 +91,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("carillonctl/alert", "overview muted"),
     ("carillonctl/help", "tree examples page suggest"),
     ("carillonctl/silence", "query matched slips add update import"),
-    ("carillonctl/doctor", "answers examine coverage show"),
+    ("carillonctl/doctor", "answers examine coverage next_steps show"),
     (
         "carillonctl/drill",
         "record run safety script verdict report show live webhook visit nodes signals leftovers conduct",

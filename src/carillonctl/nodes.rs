@@ -22,9 +22,9 @@ type Outcome<T> = Option<Result<T, CtlError>>;
 /// An address is invalid, or no node answers.
 pub async fn first_ready(globals: &Globals) -> Result<Server, CtlError> {
     let servers = globals.urls.iter().map(|url| Server::at(url, globals)).collect::<Result<Vec<_>, _>>()?;
-    let asks = servers.iter().map(async |server| {
+    let asks = servers.iter().map(|server| async move {
         let cluster = server.status().await?.value.cluster().unwrap_or_default();
-        Ok((server, cluster.status != "settling"))
+        Ok::<_, CtlError>((server, cluster.status != "settling"))
     });
 
     let is_decided = |outcomes: &[Outcome<(&Server, bool)>]| {
@@ -48,10 +48,10 @@ pub async fn first_ready(globals: &Globals) -> Result<Server, CtlError> {
 /// # Errors
 /// No node accepts the alerts.
 pub async fn post_alerts(globals: &Globals, alerts: &serde_json::Value) -> Result<(), CtlError> {
-    let posts = globals.urls.iter().map(async |url| {
+    let posts = globals.urls.iter().map(|url| async move {
         let server = Server::at(url, globals)?;
         server.post_alerts(alerts).await?;
-        Ok(server)
+        Ok::<_, CtlError>(server)
     });
     let outcomes = collect(posts, patience(globals), |_| false).await;
     let Some(accepting) = outcomes.iter().flatten().flatten().next() else { return Err(all_failed(&outcomes)) };

@@ -117,6 +117,7 @@ pub struct Server {
     deadline: Instant,
     answer_bytes_max: usize,
     verbose: bool,
+    may_have_login: bool,
 }
 
 impl Server {
@@ -149,7 +150,9 @@ impl Server {
         let clock = Clock::system();
         let client = client(globals.http_config_file.as_deref(), server_name, &clock)?;
         let deadline = clock.monotonic() + globals.timeout;
+        let has_user = Url::parse(&base).is_ok_and(|url| !url.username().is_empty());
         Ok(Server {
+            may_have_login: has_user || globals.http_config_file.is_some(),
             base,
             shown,
             client,
@@ -176,6 +179,11 @@ impl Server {
     /// Returns the server's URL with the password masked, for messages.
     pub fn shown(&self) -> &str {
         &self.shown
+    }
+
+    /// Whether the URL has a user name, or `--http.config.file` is set.
+    pub fn may_have_login(&self) -> bool {
+        self.may_have_login
     }
 
     /// Fetches the server's status, which includes its version, cluster and configuration.

@@ -1,4 +1,4 @@
-//! What `cluster doctor` and the Cluster page say of nodes that run, but do not get all alerts.
+//! What `cluster doctor` and the Cluster page say of nodes that run, but do not get all alerts or lack a safeguard.
 
 use std::{fs, path::Path, process::Command, time::Duration};
 
@@ -118,4 +118,22 @@ fn a_post_without_a_login_is_a_warning_and_another_request_is_not() {
     // The file applies without a restart, so the page can now be read without a login.
     fs::write(dir.path().join("web.yml"), "{}").unwrap();
     wait_for("the page has the warning", LIMIT, || server.text("/cluster").contains("this node get 401").then_some(()));
+}
+
+#[test]
+fn missing_safeguards_come_before_the_verdict_and_are_no_failure() {
+    let dir = dir_with(PLAIN);
+    let secret = dir.path().join("secret");
+    let flag = format!("--cluster.secret-file={}", secret.display());
+    let port = free_ports(1)[0];
+
+    for (lines, is_open) in [("0123456789abcdef\nnone", true), ("0123456789abcdef", false)] {
+        fs::write(&secret, lines).unwrap();
+        let server = start(dir.path(), "a", [port, port], &flag);
+
+        let text = wait_for_doctor(&[&format!("http://{}", server.address)], true, "no receiver has a fallback");
+        assert!(text.contains("no login was demanded by a") && text.ends_with("No problem found."), "{text}");
+        assert_eq!(text.contains("no cluster secret is demanded by a"), is_open, "{text}");
+        server.stop();
+    }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::carillonctl::error::ServerError;
+use crate::carillonctl::{error::ServerError, model::StatusConfig};
 
 pub const CARILLON: &str = "carillon";
 pub const ALERTMANAGER: &str = "alertmanager";
@@ -35,6 +35,7 @@ impl From<ServerError> for Failure {
 /// What a node reports about itself.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct Node {
     pub name: String,
     /// The program that the node runs: `carillon` or `alertmanager`.
@@ -45,6 +46,15 @@ pub struct Node {
     pub revision: String,
     /// The hash of the node's configuration. `None` if its metrics cannot be read.
     pub config_hash: Option<String>,
+    /// The configuration that the node shows.
+    #[serde(skip)]
+    pub config: Option<StatusConfig>,
+    /// Whether the node demands a secret or TLS from its peers. `None` if it does not say.
+    #[serde(skip)]
+    pub is_encrypted: Option<bool>,
+    /// Whether the node has answered although the request certainly had no login.
+    #[serde(skip)]
+    pub needs_no_login: bool,
     pub store_degraded: bool,
     /// Whether the last reload of the configuration failed.
     pub reload_failed: bool,

@@ -7,6 +7,7 @@
 mod answers;
 mod coverage;
 mod examine;
+mod next_steps;
 mod show;
 
 use std::{collections::BTreeMap, io::Write};
@@ -39,10 +40,11 @@ pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> R
     let servers = urls.iter().map(|url| Server::at(url, &context.globals)).collect::<Result<Vec<_>, _>>()?;
     let asked = join_all(servers.iter().map(|server| ask(server, args.receiver.as_deref()))).await;
     let problems = examine::problems(&asked);
+    let safeguards = next_steps::missing_safeguards(&asked, context);
 
     match context.globals.output {
-        Output::Json => show::json(&asked, &problems, out)?,
-        form => show::text(&asked, &problems, form == Output::Extended, Paint::of_output(), out)?,
+        Output::Json => show::json(&asked, &problems, &safeguards, out)?,
+        form => show::text(&asked, &problems, &safeguards, form == Output::Extended, Paint::of_output(), out)?,
     }
     if problems.is_empty() { Ok(()) } else { Err(CtlError::AlreadyPrinted) }
 }
@@ -57,6 +59,7 @@ async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
     if let Ok(node) = &mut answer
         && node.program == CARILLON
     {
+        node.needs_no_login = !server.may_have_login();
         node.reports = reports(server).await.unwrap_or_default();
     }
     if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
@@ -129,6 +132,7 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         status: String,
         peers: Vec<Member>,
         members: Vec<Member>,
+        encrypted: Option<bool>,
     }
 
     let cluster: Cluster = serde_json::from_str(status.cluster.get()).unwrap_or_default();
@@ -144,6 +148,9 @@ fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Nod
         version: status.version.version.clone(),
         revision: status.version.revision.clone(),
         config_hash: metrics.get("alertmanager_config_hash").map(String::as_str).map(whole),
+        config: Some(status.config.clone()),
+        is_encrypted: cluster.encrypted,
+        needs_no_login: false,
         store_degraded: metrics.get("alertmanager_store_degraded").is_some_and(|value| value == "1"),
         turns_alerts_away: metrics
             .get("alertmanager_alert_posts_forbidden_timestamp_seconds")

@@ -8,6 +8,7 @@ use super::{
     answers::{ALERTMANAGER, CARILLON, Member, Node, NodeResponse},
     coverage,
     examine::Problem,
+    next_steps,
 };
 use crate::carillonctl::{
     error::CtlError,
@@ -17,7 +18,12 @@ use crate::carillonctl::{
 
 const SCOPE: &str = "This covers the nodes, their connections and their files. Only --receiver tries a delivery.";
 
-pub(super) fn json(asked: &[NodeResponse], problems: &[Problem], out: &mut dyn Write) -> Result<(), CtlError> {
+pub(super) fn json(
+    asked: &[NodeResponse],
+    problems: &[Problem],
+    safeguards: &[Problem],
+    out: &mut dyn Write,
+) -> Result<(), CtlError> {
     let nodes: Vec<_> = asked
         .iter()
         .map(|asked| match &asked.answer {
@@ -30,6 +36,8 @@ pub(super) fn json(asked: &[NodeResponse], problems: &[Problem], out: &mut dyn W
         "problems": problems,
         "warnings": coverage::warnings(asked),
         "remarks": coverage::remarks(asked),
+        "missingSafeguards": safeguards,
+        "replaceNext": next_steps::replace_next(asked),
     });
     Ok(writeln!(out, "{found}")?)
 }
@@ -37,11 +45,13 @@ pub(super) fn json(asked: &[NodeResponse], problems: &[Problem], out: &mut dyn W
 pub(super) fn text(
     asked: &[NodeResponse],
     problems: &[Problem],
+    safeguards: &[Problem],
     details: bool,
     paint: Paint,
     out: &mut dyn Write,
 ) -> Result<(), CtlError> {
     let names = Names::of(asked);
+    let replace_next = next_steps::replace_next(asked);
     let asked = &asked.iter().map(|asked| names.shortened(asked)).collect::<Vec<_>>();
     write!(out, "{}", nodes(asked))?;
 
@@ -59,6 +69,10 @@ pub(super) fn text(
         writeln!(out, "\nCarillon: {}. Alertmanager: {}.", ours.join(", "), theirs.join(", "))?;
     }
 
+    if let Some(next) = replace_next {
+        write!(out, "\n{}", wrapped(&names.shorten(&next.text(!problems.is_empty())), ""))?;
+    }
+
     print_deliveries(&answers, out)?;
 
     // A URL that does not answer may belong to any of the members that were not asked.
@@ -66,6 +80,11 @@ pub(super) fn text(
     if unasked.len() > asked.len() - answers.len() {
         let text = format!("Not asked: {}. Give their addresses to see their side.", unasked.join(", "));
         write!(out, "\n{}", wrapped(&text, ""))?;
+    }
+
+    if !safeguards.is_empty() {
+        writeln!(out, "\nMissing safeguards:")?;
+        print_list(safeguards, &names, paint, out)?;
     }
 
     let remarks = coverage::remarks(asked);
@@ -79,7 +98,8 @@ pub(super) fn text(
     }
 
     if !problems.is_empty() {
-        return print_problems(problems, &names, paint, out);
+        writeln!(out, "\n{}", paint.bad(&format!("{} problem(s):", problems.len())))?;
+        return print_list(problems, &names, paint, out);
     }
 
     let verdict = if !warnings.is_empty() {
@@ -110,8 +130,7 @@ fn print_deliveries(nodes: &[&Node], out: &mut dyn Write) -> Result<(), CtlError
     Ok(())
 }
 
-fn print_problems(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
-    writeln!(out, "\n{}", paint.bad(&format!("{} problem(s):", problems.len())))?;
+fn print_list(problems: &[Problem], names: &Names<'_>, paint: Paint, out: &mut dyn Write) -> Result<(), CtlError> {
     for Problem { what, advice } in problems {
         let what = wrapped(&format!("- {}.", names.shorten(what)), "  ");
         write!(out, "{}\n  {}", paint.strong(what.trim_end()), wrapped(&names.shorten(advice), "  "))?;
@@ -282,6 +301,7 @@ mod tests {
         let mut out = Vec::new();
         text(
             &[NodeResponse { url: "http://a".to_owned(), answer: Ok(node) }],
+            &[],
             &[],
             false,
             Paint::of_output(),

@@ -38,7 +38,7 @@ pub use self::{
     routes::{EXPECTED_LABEL, Expectations, MISSING_ALERT, RouteFault},
     undelivered::listed_as_undelivered,
 };
-pub use super::routing::watches::{WatchFault, Watched, is_watched};
+pub use super::routing::watches::{WatchFault, Watched, has_fallback, is_watched};
 
 const INTERVAL: Duration = Duration::from_secs(15);
 /// How long after an expected alert was configured a warning is logged, if it has never arrived.

@@ -39,13 +39,13 @@ pub struct ClusterStatus {
     pub setup: ClusterSetup,
 }
 
-/// This node's cluster settings, with the results of looking up peers' names and the counts of rejected traffic. Only
-/// the web UI shows them.
+/// This node's cluster settings, with the results of looking up peers' names and the counts of rejected traffic. The
+/// API only says whether the traffic is encrypted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSetup {
     /// The value of `--cluster.label`. Nodes with another label are rejected.
     pub label: String,
-    /// Whether `--cluster.secret-file` is set.
+    /// Whether `--cluster.secret-file` is set, and has no `none`.
     pub has_secret: bool,
     /// Whether `--cluster.tls-config` is set.
     pub has_tls: bool,
@@ -172,6 +172,8 @@ impl ClusterStatus {
         if !self.members.is_empty() {
             out.extend_from_slice(b",\"members\":");
             push_array(out, &self.members, |out, member| member.push(out));
+            let is_encrypted = self.setup.has_secret || self.setup.has_tls;
+            out.extend_from_slice(format!(",\"encrypted\":{is_encrypted}").as_bytes());
         }
         if let Some(held) = &self.held_ends {
             out.extend_from_slice(b",\"heldEnds\":{\"until\":");
