@@ -266,7 +266,7 @@ tests:
     alert_rule_test:
       - {eval_time: 14m, alertname: CarillonClusterDown}
 
-  - name: a start every five minutes is a crash loop, and critical on half of the nodes; three rollouts are none
+  - name: a start every five minutes is a crash loop, and critical on half of the nodes; the four restarts of a migration are none
     input_series:
       - {series: 'process_start_time_seconds{job="most",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
       - {series: 'process_start_time_seconds{job="most",instance="b"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
@@ -274,7 +274,7 @@ tests:
       - {series: 'process_start_time_seconds{job="one",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
       - {series: 'process_start_time_seconds{job="one",instance="b"}', values: 0x30}
       - {series: 'process_start_time_seconds{job="one",instance="c"}', values: 0x30}
-      - {series: 'process_start_time_seconds{job="rollouts",instance="a"}', values: 0x14 1x4 2x4 3x5}
+      - {series: 'process_start_time_seconds{job="rollouts",instance="a"}', values: 0x9 1x4 2x4 3x4 4x5}
       - {series: 'process_start_time_seconds{job="other",instance="a"}', values: 0x4 1x4 2x4 3x4 4x4 5x4 6}
       - {series: 'up{job="most",instance="a"}', values: 1x30}
       - {series: 'up{job="most",instance="b"}', values: 1x30}
