@@ -4,7 +4,8 @@
 //! send ([`Decisions::record`], [`Decisions::note`]). Both calls take a short lock and write to memory. Equal decisions
 //! in a row form a *run* ([`Run`]), of which only the first is logged and the rest are counted. A task writes the
 //! decisions to numbered files in the storage path, which are limited in total size and in age. A [`Reader`] returns
-//! pages of the decisions that match a [`Query`], from this node or from all nodes.
+//! pages of the decisions that match a [`Query`], from this node or from all nodes. The log also keeps the changes of
+//! silences (`silence_changes`), for the queries that ask for them.
 //!
 //! This module handles names, label sets and times, and knows nothing of the dispatcher, the cluster or HTTP. No
 //! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, and a metric or a log
@@ -25,6 +26,7 @@ mod recent;
 mod repeats;
 mod scan;
 mod silence_activity;
+mod silence_changes;
 mod wire;
 
 #[cfg(test)]
@@ -364,14 +366,18 @@ impl Inner {
         decision.last = now;
 
         let mut queue = self.queue.lock();
-        if queue.blocks.len() > QUEUE_BYTES_MAX {
+        // A flood of silences leaves room for the notifications.
+        let bytes_max = if decision.silence.is_some() { QUEUE_BYTES_MAX / 2 } else { QUEUE_BYTES_MAX };
+        if queue.blocks.len() > bytes_max {
             drop(queue);
             self.metrics.limit_reached_total.with_label_values(&["decisions"]).inc();
             return None;
         }
 
         queue.id += 1;
-        queue.newest = Some(now);
+        if decision.silence.is_none() {
+            queue.newest = Some(now);
+        }
         queue.began.get_or_insert(now);
         let id = queue.id;
         decision.id = id;

@@ -53,6 +53,9 @@ pub struct Decision {
     pub attempt: Option<Attempt>,
     /// The entry of the notification log that resulted from the decision.
     pub log: Option<Logged>,
+    /// An encoded [`crate::state::silence::Version`]. An entry that has one is no decision about a group, and only its
+    /// node, id, times and count mean something. Only a query with [`super::Query::silences`] returns such entries.
+    pub silence: Option<Box<[u8]>>,
 }
 
 impl Decision {
@@ -80,6 +83,7 @@ impl Decision {
             order: Vec::new(),
             attempt: None,
             log: None,
+            silence: None,
         }
     }
 
@@ -96,8 +100,9 @@ impl Decision {
         let alerts: usize = self.alerts.iter().map(of_alert).sum();
         let group = self.group.key.len() + self.group.route.len() + self.group.labels.size();
         let error = self.attempt.as_ref().and_then(|attempt| attempt.error.as_ref()).map_or(0, String::len);
+        let silence = self.silence.as_deref().map_or(0, <[u8]>::len);
 
-        2 * size_of::<Decision>() + group + alerts + error
+        2 * size_of::<Decision>() + group + alerts + error + silence
     }
 
     /// Returns how many alerts of the group are only counted in this decision, and not listed individually.

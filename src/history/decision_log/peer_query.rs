@@ -45,6 +45,9 @@ struct QueryMessage {
     below: Option<u64>,
     #[prost(string, repeated, tag = "10")]
     words: Vec<String>,
+    /// Asks for the records of silences too. It is no outcome, because 0.9.0 rejects a query with an unknown one.
+    #[prost(bool, tag = "11")]
+    silences: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -100,6 +103,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         limit: query.page_size() as u64,
         below,
         words: query.words.clone(),
+        silences: query.silences,
     }
     .encode_to_vec()
 }
@@ -129,6 +133,8 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
         limit: usize::try_from(message.limit).unwrap_or(usize::MAX),
         cursor: None,
         words: message.words,
+        silences: message.silences,
+        is_exhaustive: false,
     };
     Some((query, message.below))
 }

@@ -44,6 +44,11 @@ pub struct Query {
     /// The maximum number of decisions on a page. 0 means [`LIMIT_DEFAULT`], and values are capped at [`LIMIT_BULK`].
     pub limit: usize,
     pub cursor: Option<super::merge::Cursor>,
+    /// Also selects all records of silences from `since` on. No other condition applies to them, not even `until`,
+    /// because a later record may be the only one of a version that applied earlier.
+    pub silences: bool,
+    /// Makes [`super::Reader::all`] ask the peers for all their decisions, so that every node reads the same.
+    pub is_exhaustive: bool,
 }
 
 /// An anchored regular expression for receiver names, with its source text.
@@ -89,8 +94,14 @@ impl Query {
     /// Whether the decision `message` matches the query. `records` is the file that contains the decision.
     #[must_use]
     pub fn wants(&self, message: &DecisionMessage, records: &Records) -> bool {
+        if self.since.is_some_and(|since| message.last() < since) {
+            return false;
+        }
+        if message.is_of_silence() {
+            return self.silences;
+        }
+
         message.outcome().is_some_and(|outcome| self.outcomes.is_empty() || self.outcomes.contains(&outcome))
-            && self.since.is_none_or(|since| message.last() >= since)
             && self.until.is_none_or(|until| message.at() <= until)
             && self.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&records.group(message).0))
             && self.wants_alerts(message, records)

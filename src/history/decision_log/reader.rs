@@ -167,14 +167,16 @@ impl Reader {
         let each = Mutex::new(each);
         let each = |decision| each.lock()(decision);
 
-        let attempts = Query { outcomes: ATTEMPTS.into(), ..query.clone() };
-        let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(attempts, &each));
+        let outcomes = if query.is_exhaustive { Vec::new() } else { ATTEMPTS.into() };
+        let first = Query { outcomes, ..query.clone() };
+        let (own, mut others) = tokio::join!(self.all_own(&query, &each), self.all_of_peers(first, &each));
 
         let begins = |node: &NodeAnswer| node.oldest.map_or(Time::MAX_UTC, |at| at.max(query.since.unwrap_or(at)));
         // With the peers' other decisions, every node reads the same input, and so reports the same figures.
-        if others.iter().any(|peer| peer.state != Answered::Yes || begins(peer) != begins(&own)) {
+        let differs = |peer: &NodeAnswer| peer.state != Answered::Yes || begins(peer) != begins(&own);
+        if !query.is_exhaustive && others.iter().any(differs) {
             let outcomes = Outcome::ALL.into_iter().filter(|outcome| !ATTEMPTS.contains(outcome)).collect();
-            let again = self.all_of_peers(Query { outcomes, ..query }, &each).await;
+            let again = self.all_of_peers(Query { outcomes, silences: false, ..query }, &each).await;
             for peer in &mut others {
                 if again.iter().any(|it| it.node == peer.node && it.state == Answered::No) {
                     peer.state = Answered::No;

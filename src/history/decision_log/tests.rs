@@ -493,6 +493,7 @@ async fn a_query_is_the_same_after_decoding() {
         limit: 5,
         cursor: None,
         words: vec!["alertn".to_owned()],
+        ..Query::default()
     };
 
     let bytes = peer_query::write_query(&query, "n1");

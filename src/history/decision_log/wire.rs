@@ -159,7 +159,13 @@ pub struct DecisionMessage {
     logged: i64,
     #[prost(string, optional, tag = "23")]
     silence_ended: Option<String>,
+    #[prost(bytes = "vec", optional, tag = "24")]
+    silence: Option<Vec<u8>>,
 }
+
+/// The value of [`DecisionMessage::outcome`] in the record of a silence. It is no index in [`Outcome::ALL`], so that
+/// releases without such records skip them.
+const OF_SILENCE: u32 = 100;
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
 struct AlertMessage {
@@ -268,7 +274,7 @@ impl Dictionary {
     pub fn write_decision(&mut self, out: &mut Vec<u8>, decision: &Decision) {
         let mut message = mem::take(&mut self.message);
         message.fill(decision);
-        message.group = self.write_group(out, decision);
+        message.group = if decision.silence.is_some() { 0 } else { self.write_group(out, decision) };
 
         let mut before: Option<(&Arc<Muted>, u32)> = None;
         for alert in &decision.alerts {
@@ -387,7 +393,8 @@ impl DecisionMessage {
         self.at = at;
         self.last = since(decision.last);
         self.repeated = decision.count.saturating_sub(1);
-        self.outcome = index_of(&Outcome::ALL, &decision.outcome);
+        self.silence = decision.silence.as_deref().map(<[u8]>::to_vec);
+        self.outcome = if self.silence.is_some() { OF_SILENCE } else { index_of(&Outcome::ALL, &decision.outcome) };
         self.why = index_of(&Why::ALL, &decision.why);
 
         if let Some(slot) = &decision.integration {
@@ -617,7 +624,7 @@ impl Records {
             at: time(at),
             last: since(message.last),
             count: message.repeated.saturating_add(1),
-            outcome: message.outcome()?,
+            outcome: if message.is_of_silence() { Outcome::NotDue } else { message.outcome()? },
             why: Why::ALL.get(message.why as usize).copied()?,
             receiver,
             integration: (!message.kind.is_empty()).then(slot),
@@ -636,6 +643,7 @@ impl Records {
             order: message.order.iter().map(|name| self.shared(name)).collect(),
             attempt: message.attempt.as_ref().map(|attempt| attempt.read(at)),
             log: message.notifications.map(|notifications| Logged { notifications, at: since(message.logged) }),
+            silence: message.silence.as_deref().map(Box::from),
         })
     }
 
@@ -657,6 +665,11 @@ impl DecisionMessage {
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         Outcome::ALL.get(self.outcome as usize).copied()
+    }
+
+    #[must_use]
+    pub fn is_of_silence(&self) -> bool {
+        self.silence.is_some()
     }
 
     #[must_use]

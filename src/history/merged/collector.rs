@@ -8,7 +8,9 @@ use std::{
 
 use chrono::TimeDelta;
 
-use super::{AlertTimeline, Failure, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target, footprint};
+use super::{
+    AlertTimeline, Failure, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target, footprint, silences,
+};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
@@ -19,12 +21,14 @@ use crate::{
 const STALE: TimeDelta = TimeDelta::minutes(1);
 /// The history shows consecutive failed attempts to notify as one entry, unless they are further apart than this. The
 /// same holds for consecutive flushes that muted an alert.
-const PAUSE: TimeDelta = TimeDelta::hours(1);
+pub(super) const PAUSE: TimeDelta = TimeDelta::hours(1);
 
 pub struct Collector {
     query: Query,
     history: MergedHistory,
     targets: HashSet<Arc<Target>>,
+    /// The records of silences. They get up to a quarter of `bytes_max`.
+    silences: silences::Records,
     /// The estimated size of the history in bytes. Each added decision increases it, and it is counted afresh when it
     /// exceeds `bytes_max`.
     bytes: usize,
@@ -40,7 +44,14 @@ impl Collector {
             until,
             ..MergedHistory::default()
         };
-        Collector { query: query.clone(), history, targets: HashSet::new(), bytes: 0, bytes_max: HISTORY_BYTES_MAX }
+        Collector {
+            query: query.clone(),
+            history,
+            targets: HashSet::new(),
+            silences: silences::Records::default(),
+            bytes: 0,
+            bytes_max: HISTORY_BYTES_MAX,
+        }
     }
 
     /// Limits the history to `bytes_max` bytes. Beyond that size, the oldest part of the period is dropped.
@@ -58,6 +69,11 @@ impl Collector {
     }
 
     pub fn add(&mut self, decision: &Decision) {
+        if let Some(encoded) = &decision.silence {
+            self.add_silence(encoded, decision);
+            return;
+        }
+
         let at = decision.log.map_or(decision.at, |log| log.at);
         let is_for_it = self.query.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&decision.receiver));
         if decision.last.max(at) < self.history.from || at > self.history.until || !is_for_it {
@@ -87,6 +103,15 @@ impl Collector {
         if self.bytes > self.bytes_max {
             self.make_room();
         }
+    }
+
+    fn add_silence(&mut self, encoded: &[u8], decision: &Decision) {
+        self.bytes -= self.silences.bytes;
+        self.silences.add(encoded, decision);
+        if self.silences.bytes > self.bytes_max / 4 {
+            self.silences.make_room(self.history.until);
+        }
+        self.bytes += self.silences.bytes;
     }
 
     fn add_alert(&mut self, decision: &Decision, alert: &Alert) {
@@ -267,7 +292,7 @@ impl Collector {
 
     fn count_bytes(&mut self) {
         let targets: usize = self.targets.iter().map(|target| footprint::target(target)).sum();
-        self.bytes = footprint::history(&self.history) + targets;
+        self.bytes = footprint::history(&self.history) + targets + self.silences.bytes;
     }
 
     /// Returns the cut-off time for dropping the oldest sixteenth of the history's firings, notifications and failures.
@@ -312,6 +337,7 @@ impl Collector {
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
         self.dedup_notifications();
         let mut history = self.history;
+        history.silences = self.silences.finish();
         history.note_gaps(nodes);
         history.notifications.retain(|notified| notified.at >= history.from);
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use super::{AlertTimeline, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified};
+use super::{AlertTimeline, Change, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified};
 use crate::{
     alert::Fingerprint,
     base::clock::Time,
     history::decision_log::{Muted, Status},
-    state::silence::Silence,
+    state::silence::{Act, Silence},
 };
 
 pub struct Event<'a> {
@@ -19,6 +19,8 @@ pub enum What<'a> {
     Fired(&'a Firing),
     /// A silence began to cover the alert. It may be an acknowledgement, a silence whose comment starts with `ACK!`.
     Silenced(&'a Silence),
+    /// Somebody edited or extended a silence while it covered the alert.
+    SilenceChanged(Change<'a>),
     Muted(&'a Mute),
     /// A notification reported the alert as firing or resolved, as the `Status` says. The `Failure` holds the failed
     /// attempts before it, if it was a retry.
@@ -56,13 +58,12 @@ impl MergedHistory {
     /// gives a start event, and an end event if it ended while the alert fired. Other muting, such as an inhibition,
     /// gives only a start event.
     fn muting_events<'a>(
-        &self,
+        &'a self,
         timeline: &'a AlertTimeline,
         silences: &'a [Arc<Silence>],
         mut add: impl FnMut(Time, What<'a>),
     ) {
-        let is_last = |firing: &Firing| timeline.firings.last() == Some(firing);
-        let end = |firing: &Firing| firing.end.unwrap_or(if is_last(firing) { self.until } else { firing.last_seen });
+        let end = |firing: &Firing| timeline.end_of(firing, self.until);
 
         for silence in silences.iter().filter(|silence| silence.starts_at < silence.ends_at) {
             // The log has the end of a firing in whole seconds. For a silence that starts within that last second, only
@@ -76,6 +77,13 @@ impl MergedHistory {
             let Some(first) = timeline.firings.iter().find(covered) else { continue };
 
             add(silence.starts_at.min(end(first)).max(first.start), What::Silenced(silence));
+            for change in self.silences.changes(silence.id.as_str()) {
+                let at = change.recorded.at();
+                let is_firing = timeline.firing_at(at).is_some_and(|firing| firing.start < at && at <= end(firing));
+                if is_firing && silence.starts_at < at && matches!(change.act, Act::Edited | Act::Extended) {
+                    add(at, What::SilenceChanged(change));
+                }
+            }
             if timeline.firings.iter().filter(covered).any(|firing| silence.ends_at <= end(firing)) {
                 add(silence.ends_at, What::SilenceEnded(silence));
             }

@@ -26,6 +26,11 @@ pub fn mute(by: &Muted) -> usize {
     2 * size_of::<Mute>() + size_of::<Muted>() + reason
 }
 
+/// Estimates the memory of a version of a silence from its `encoded` form.
+pub fn silence(encoded: &[u8]) -> usize {
+    500 + 2 * encoded.len()
+}
+
 pub fn target(target: &Target) -> usize {
     3 * size_of::<Target>() + target.group_key.len()
 }

@@ -2,12 +2,13 @@
 //! however many nodes recorded it. Only [`MergedHistory::read`] and its variants do I/O.
 //!
 //! A [`Collector`] takes decisions in any order and builds a [`MergedHistory`]. `events` lists the events of one alert,
-//! and `report` computes statistics.
+//! `timeline` those of all alerts, and `report` computes statistics. `silences` has the past versions of silences.
 
 mod collector;
 mod events;
 mod footprint;
 pub mod report;
+mod silences;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use chrono::TimeDelta;
 pub use self::{
     collector::Collector,
     events::{Event, What},
+    silences::{Change, Recorded, SilenceHistory},
 };
 use super::decision_log::{Answered, Decision, HistoryPermit, Muted, NodeAnswer, Query, Reader, Slot, Why};
 use crate::{
@@ -29,6 +31,7 @@ use crate::{
     base::{allocator, blocking, clock::Time},
     config::Config,
     integrations::IntegrationConfig,
+    state::silence::{END_KEPT_FOR, Silence},
 };
 
 /// An alert counts as flapping if it starts to fire at least this many times within one day.
@@ -48,6 +51,8 @@ pub struct MergedHistory {
     /// for each firing and each destination that missed it.
     pub never_delivered: Vec<NeverDelivered>,
     pub alerts: FingerprintMap<AlertTimeline>,
+    /// The recorded versions of silences. Empty unless [`Query::silences`] has asked for them.
+    pub silences: SilenceHistory,
     pub gaps: Vec<Gap>,
     /// The semaphore permit that lets only one merged history be in memory at a time. It is released when this history
     /// is dropped. `None` if this history was not read from the decision logs.
@@ -220,6 +225,19 @@ impl MergedHistory {
         MergedHistory { permit: Some(permit), ..history }
     }
 
+    /// Adds those of this node's `stored` silences that may have concerned the history's alerts. They have the
+    /// automatic renewals, which are not recorded, and may be older than the records.
+    pub fn add_stored_silences(&mut self, stored: Vec<Arc<Silence>>) {
+        let starts = self.alerts.values().filter_map(|timeline| Some(timeline.firings.first()?.start));
+        let from = starts.fold(self.from, Time::min);
+
+        for silence in stored {
+            if silence.is_usable() && from - silence.ends_at <= END_KEPT_FOR {
+                self.silences.add_stored(silence);
+            }
+        }
+    }
+
     /// Returns the latest series of failed attempts of each integration that has not sent successfully since.
     #[must_use]
     pub fn last_failures(&self) -> Vec<&Failure> {
@@ -352,6 +370,11 @@ impl Firing {
 }
 
 impl AlertTimeline {
+    /// Returns until when `firing` lasted, as far as is known. `until` is the end of the history.
+    fn end_of(&self, firing: &Firing, until: Time) -> Time {
+        firing.end.unwrap_or(if self.firings.last() == Some(firing) { until } else { firing.last_seen })
+    }
+
     /// Returns the period of firing that a notification sent at the time `at` refers to. This is the alert's latest
     /// period that had started by then, or its first period if none had.
     #[must_use]

@@ -6,8 +6,8 @@ use std::{sync::Arc, time::Duration};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    Act, Draft, ExpireError, InvalidSilence, NotDurable, Schedule, SetError, Silence, SilenceChange, SilenceId,
-    Silences, State, User, change, is_news,
+    Act, Draft, ExpireError, InvalidSilence, NotDurable, Revision, Schedule, SetError, Silence, SilenceChange,
+    SilenceId, Silences, State, User, change, is_news,
     model::{self, Checked, Refusal},
     renewal::{self, Recurrence},
     table::SilenceTable,
@@ -256,7 +256,13 @@ impl Silences {
         for silence in changed {
             changes.push(change(&silence));
             self.update_digest(&silence);
-            table.put(self.adopted(silence), now);
+            let silence = self.adopted(silence);
+            if let Some(record) = self.recorder.get()
+                && let Some(revision) = Revision::between(table.get(silence.id.as_str()).map(Arc::as_ref), &silence)
+            {
+                record(revision);
+            }
+            table.put(silence, now);
         }
 
         self.note_sizes(table);

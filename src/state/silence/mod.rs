@@ -6,7 +6,7 @@
 //!
 //! An *acknowledgement* is a silence whose comment begins with `ACK!`, and which is extended while a matching alert
 //! fires. A *recurring* silence begins with `EVERY!` and a schedule. `renewal` and `schedule` have the rules for both,
-//! and `rights` those for who may change what.
+//! and `rights` those for who may change what. `versions` prepares changes for the history.
 
 mod editing;
 mod ended;
@@ -17,6 +17,7 @@ mod renewal;
 mod rights;
 mod schedule;
 mod table;
+mod versions;
 mod wire;
 
 use std::{
@@ -59,6 +60,7 @@ pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, Schedule, ScheduleError, Window};
 pub use table::Counts;
+pub use versions::{Recorder, Revision, Version, matching};
 
 /// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "silences";
@@ -179,6 +181,7 @@ pub struct Silences {
     /// Before this Unix time in milliseconds, the search is sure to find nothing. 0 if no such time is known.
     none_ends_until: Arc<AtomicI64>,
     watcher: OnceLock<Watcher>,
+    recorder: OnceLock<Recorder>,
     config: SilencesConfig,
     store: Store,
     outbox: Outbox,
@@ -209,6 +212,7 @@ impl Silences {
             none_ends_until: table.none_ends_until(),
             table: Mutex::new(table),
             watcher: OnceLock::new(),
+            recorder: OnceLock::new(),
             config,
             store,
             outbox,
@@ -348,6 +352,11 @@ impl Silences {
     pub fn set_watcher(&self, watcher: Watcher) {
         // Only the first watcher is kept.
         let _ = self.watcher.set(watcher);
+    }
+
+    /// Registers the callback for the history, which also gets the changes from peers. Only the first one is kept.
+    pub fn set_recorder(&self, recorder: Recorder) {
+        let _ = self.recorder.set(recorder);
     }
 
     /// Returns the silence with `id` in any state, even one that the API hides.
@@ -579,6 +588,12 @@ impl Silences {
 
     fn collect_garbage(&self, now: Time) {
         let (mut table, now) = self.table_at(now);
+        if let Some(record) = self.recorder.get() {
+            for silence in table.all().filter(|silence| silence.expires_at <= now && silence.is_usable()) {
+                record(Revision::Removed(silence));
+            }
+        }
+
         let gone = table.collect_garbage(now);
         self.note_sizes(&table);
 

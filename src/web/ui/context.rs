@@ -136,11 +136,9 @@ impl<'a> Context<'a> {
         self.handles.silences.candidate_count(labels)
     }
 
-    /// Returns the retained silences that match `labels` and end at `since` or later.
-    pub fn silences_matching_since(&self, labels: &Labels, since: Time) -> Vec<Arc<Silence>> {
-        let mut all = self.handles.silences.all();
-        all.retain(|silence| silence.is_usable() && silence.ends_at >= since && silence.matches_once(labels));
-        all
+    /// Returns all retained silences, in no particular order.
+    pub fn stored_silences(&self) -> Vec<Arc<Silence>> {
+        self.handles.silences.all()
     }
 
     pub fn reload_failed(&self) -> bool {

@@ -62,6 +62,7 @@ pub(super) fn parse_query(
         until: time_or_age("until")?,
         limit: limit(parameters.last("limit")).map_err(|error| bad("limit", &error))?,
         cursor: parameters.last("cursor").map(str::parse).transpose().map_err(|error| bad("cursor", &error))?,
+        ..Query::default()
     })
 }
 

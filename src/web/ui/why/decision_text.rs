@@ -5,7 +5,11 @@ use crate::{
     alert::{Fingerprint, Labels},
     base::clock::{Time, delta},
     config::Config,
-    history::decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Slot, Status, Why},
+    history::{
+        decision_log::{Alert, Answered, Decision, Muted, Outcome, Page, Phase, Slot, Status, Why},
+        merged::MergedHistory,
+    },
+    state::silence::Silence,
     web::ui::{
         address::escaped,
         context::Context,
@@ -42,19 +46,13 @@ struct Run<'d> {
 }
 
 /// Returns up to `limit` lines that describe what the nodes decided about one alert, whose fingerprint is `about`.
-/// `decisions` must be newest first, and come from `found`, the result of a query of the decision logs.
-pub fn events<'d>(
-    cx: &Context<'_>,
-    decisions: impl Iterator<Item = &'d Decision>,
-    about: Fingerprint,
-    found: &Page,
-    limit: usize,
-) -> Vec<Line> {
+/// `found` is the result of a query of the decision logs, and `history` has the silences of that time.
+pub fn events(cx: &Context<'_>, history: &MergedHistory, about: Fingerprint, found: &Page, limit: usize) -> Vec<Line> {
     let time = &cx.request.time;
     let cluster = cx.cluster();
     let several = found.nodes.len() > 1;
     let event = |run: Run<'_>| {
-        let (icon, text, mut small) = words(cx, run.newest, about, several);
+        let (icon, text, mut small) = words(cx, history, run.newest, about, several);
         if run.count > 1 {
             let times = number(usize::try_from(run.count).unwrap_or(usize::MAX));
             small.insert(0, html!("{} times", times));
@@ -70,7 +68,7 @@ pub fn events<'d>(
         }
     };
 
-    runs(decisions, about, limit).into_iter().map(event).collect()
+    runs(found.decisions.iter(), about, limit).into_iter().map(event).collect()
 }
 
 /// Merges the failed or deferred `decisions` of one delivery that have the same result, so that retries do not each
@@ -139,7 +137,13 @@ fn totals(decision: &Decision) -> Html {
     join(parts, ", ")
 }
 
-fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: bool) -> (Icon, Html, Vec<Html>) {
+fn words(
+    cx: &Context<'_>,
+    history: &MergedHistory,
+    decision: &Decision,
+    about: Fingerprint,
+    several: bool,
+) -> (Icon, Html, Vec<Html>) {
     let request = cx.request;
     let alert = listed(decision, about);
     let time = &request.time;
@@ -153,7 +157,8 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
         .as_ref()
         .filter(|attempt| attempt.number > 1)
         .map(|attempt| html!("attempt {}", attempt.number));
-    let ended = decision.silence_ended.as_ref().map(|id| html!("the silence {} has ended", silence(cx, id)));
+    let ended = decision.silence_ended.as_ref().map(|id| past_silence(cx, history, id, decision.at));
+    let ended = ended.map(|silence| html!("the silence {} has ended", silence));
     let reason = ended.unwrap_or_else(|| Html::of(Shown(decision.why.as_str())));
 
     let mut small: Vec<Html> = Vec::new();
@@ -201,7 +206,7 @@ fn words(cx: &Context<'_>, decision: &Decision, about: Fingerprint, several: boo
             let labels = alert.and_then(|alert| alert.labels.as_ref()).unwrap_or(&decision.group.labels);
             let (icon, by) = alert
                 .and_then(|alert| alert.muted.as_deref())
-                .map_or(("silenced", Html::default()), |muted| muted_by(cx, labels, muted, decision.at));
+                .map_or(("silenced", Html::default()), |muted| muted_by(cx, history, labels, muted, decision.at));
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", to, by))
         }
         Outcome::Deferred => deferred(cx, decision, &to, &mut small),
@@ -291,16 +296,23 @@ fn deferred(cx: &Context<'_>, decision: &Decision, to: &Html, small: &mut Vec<Ht
     }
 }
 
-pub fn are_acknowledgements(cx: &Context<'_>, ids: &[std::sync::Arc<str>]) -> bool {
-    ids.iter().all(|id| cx.silence(id).is_some_and(|it| it.acknowledgement().is_some()))
+/// Whether all silences `ids` were acknowledgements at the time `at`.
+pub fn are_acknowledgements(history: &MergedHistory, ids: &[std::sync::Arc<str>], at: Time) -> bool {
+    ids.iter().all(|id| history.silences.at(id, at).is_some_and(|it| it.silence.acknowledgement().is_some()))
 }
 
 /// Returns the icon's name and a description of what suppressed the alert `target` at the time `at`.
-pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (&'static str, Html) {
+pub fn muted_by(
+    cx: &Context<'_>,
+    history: &MergedHistory,
+    target: &Labels,
+    muted: &Muted,
+    at: Time,
+) -> (&'static str, Html) {
     match muted {
         Muted::Silences(ids) => {
-            let links: Vec<Html> = ids.iter().take(3).map(|id| silence(cx, id)).collect();
-            let word = if are_acknowledgements(cx, ids) { "acknowledged" } else { "silenced" };
+            let links: Vec<Html> = ids.iter().take(3).map(|id| past_silence(cx, history, id, at)).collect();
+            let word = if are_acknowledgements(history, ids, at) { "acknowledged" } else { "silenced" };
             (word, html!(": {} by {}", word, join(links, ", ")))
         }
         Muted::Inhibited { source, labels, rule } => {
@@ -327,9 +339,23 @@ pub fn muted_by(cx: &Context<'_>, target: &Labels, muted: &Muted, at: Time) -> (
 
 /// A link with the silence's comment and author, or its id if it is no longer retained.
 pub fn silence(cx: &Context<'_>, id: &str) -> Html {
-    let Some(silence) = cx.silence(id) else { return html!("{} (deleted since)", Shown(&cut(id, 8))) };
+    cx.silence(id).map_or_else(|| html!("{} (deleted since)", Shown(&cut(id, 8))), |silence| version(cx, &silence))
+}
+
+/// Like [`silence`], but with the comment and author that the silence had at the time `at`, if they are recorded.
+pub fn past_silence(cx: &Context<'_>, history: &MergedHistory, id: &str, at: Time) -> Html {
+    history.silences.at(id, at).map_or_else(|| silence(cx, id), |past| version(cx, &past.silence))
+}
+
+/// The comment and author of one version of a silence, as a link while the silence is retained.
+pub fn version(cx: &Context<'_>, silence: &Silence) -> Html {
+    let id = silence.id.as_str();
+    if cx.silence(id).is_none() {
+        return silence_summary(silence);
+    }
+
     let href = cx.request.to(&format!("silences/{}", escaped(id))).build();
-    html!("<a href=\"{}\">{}</a>", href, silence_summary(&silence))
+    html!("<a href=\"{}\">{}</a>", href, silence_summary(silence))
 }
 
 fn named(names: &[std::sync::Arc<str>]) -> Html {

@@ -121,7 +121,7 @@ pub async fn page(
 
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
     let log_query = decisions_query(cx, fingerprint, alert.as_ref());
-    let whole = Query { cursor: None, ..log_query.clone() };
+    let whole = Query { cursor: None, silences: true, ..log_query.clone() };
     let permit = decisions.limiter().history_permit().await;
     let (found, (mut history, checks)) =
         tokio::join!(decisions.everywhere(&log_query), read_history(decisions, permit, &whole, time.now));
@@ -130,6 +130,7 @@ pub async fn page(
     if let Some(alert) = &alert {
         outcomes::add_present(&mut history, alert, alert.resolved_at(time.now) && !is_held);
     }
+    history.add_stored_silences(cx.stored_silences());
     name_missing_nodes(cx, &mut history);
 
     let before = request.query.text("before").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
@@ -315,7 +316,7 @@ impl WhyPage {
             older: older.map(|at| here().with("before", &at.timestamp_micros().to_string()).build()),
             since: time.short(merged.from),
             gaps: gaps(time, merged),
-            decisions: decision_text::events(cx, found.decisions.iter(), fingerprint, found, DECISIONS_MAX),
+            decisions: decision_text::events(cx, merged, fingerprint, found, DECISIONS_MAX),
             decisions_note: decision_text::sources_note(cx, found),
             shows_decisions: log_query.cursor.is_some(),
             more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).build()),

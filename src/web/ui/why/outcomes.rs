@@ -252,7 +252,9 @@ impl Record<'_> {
         Some(match &check.found {
             Found::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
             Found::GivenUp => html!("it ended before the receiver accepted it"),
-            Found::Muted(by) => html!("it was suppressed{}", muted_by(self.cx, &self.timeline.labels, by, check.at).1),
+            Found::Muted(by) => {
+                html!("it was suppressed{}", muted_by(self.cx, self.history, &self.timeline.labels, by, check.at).1)
+            }
             Found::Interrupted => html!("the node was stopped at {}, before it had an answer", time.clock(check.at)),
             Found::BackOff => html!("it waited for the receiver’s back-off or rate limit"),
             Found::LeftToPeer => html!("it was left to another node"),

@@ -1,11 +1,11 @@
 //! The history of one alert: a line of text for each event, and a timeline of its last 24 hours.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use chrono::TimeDelta;
 
 use super::{
-    decision_text::{self, Line, muted_by, silence},
+    decision_text::{self, Line, muted_by, past_silence, version},
     outcomes::FiringOutcome,
 };
 use crate::{
@@ -14,9 +14,9 @@ use crate::{
     config::Config,
     history::{
         decision_log::{RECENT, Status, Why},
-        merged::{AlertTimeline, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
+        merged::{AlertTimeline, Change, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
     },
-    state::silence::Act,
+    state::silence::{Act, Silence},
     web::ui::{
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
@@ -51,7 +51,10 @@ pub fn lines(
 
     // Matching an expired silence means compiling it, so skip those that ended before the alert's history begins.
     let starts = timeline.firings.iter().map(|firing| firing.start).chain(timeline.mutes.iter().map(|mute| mute.from));
-    let silences = cx.silences_matching_since(&timeline.labels, starts.min().unwrap_or(history.until));
+    let since = starts.min().unwrap_or(history.until);
+    let latest = history.silences.latest().map(|version| &version.silence);
+    let matching = latest.filter(|silence| silence.ends_at >= since && silence.matches_once(&timeline.labels));
+    let silences: Vec<Arc<Silence>> = matching.cloned().collect();
 
     let mut events = history.events(alert, &silences);
     events.retain(|event| {
@@ -69,7 +72,7 @@ pub fn lines(
             Some(index) => folded[index].push(event),
             None if folded.len() == limit => {
                 return (
-                    folded.iter().map(|same| line(cx, alert, timeline, same, outcomes, is_cluster)).collect(),
+                    folded.iter().map(|same| line(cx, history, alert, timeline, same, outcomes, is_cluster)).collect(),
                     Some(event.at),
                 );
             }
@@ -77,7 +80,7 @@ pub fn lines(
         }
     }
 
-    (folded.iter().map(|same| line(cx, alert, timeline, same, outcomes, is_cluster)).collect(), None)
+    (folded.iter().map(|same| line(cx, history, alert, timeline, same, outcomes, is_cluster)).collect(), None)
 }
 
 fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
@@ -132,6 +135,7 @@ fn attempts(failure: &Failure) -> Html {
 
 fn line(
     cx: &Context<'_>,
+    history: &MergedHistory,
     alert: Fingerprint,
     timeline: &AlertTimeline,
     same: &[&Event<'_>],
@@ -151,12 +155,26 @@ fn line(
         What::Resolved(firing) => {
             (Icon("ok", "good"), html!("<b>Resolved</b> after {}", length(event.at - firing.start)))
         }
-        What::Silenced(by) => match by.acknowledgement() {
-            Some(_) => {
-                (Icon("acknowledged", "suppressed"), html!("<b>Acknowledged</b>: {}", silence(cx, by.id.as_str())))
+        What::Silenced(latest) => {
+            let by = history.silences.at(latest.id.as_str(), event.at).map_or(latest, |past| &*past.silence);
+            let other_login = by.last_update().filter(|update| update.by != by.created_by);
+            small.extend(other_login.map(|update| html!("{} by {}", update.act.as_str(), bdi(&update.by))));
+            match by.acknowledgement() {
+                Some(_) => (Icon("acknowledged", "suppressed"), html!("<b>Acknowledged</b>: {}", version(cx, by))),
+                None => (Icon("silenced", "suppressed"), html!("<b>Silenced</b> by {}", version(cx, by))),
             }
-            None => (Icon("silenced", "suppressed"), html!("<b>Silenced</b> by {}", silence(cx, by.id.as_str()))),
-        },
+        }
+        What::SilenceChanged(Change { act, recorded, ends_at }) => {
+            let user = recorded.version.login().map(|login| html!(" by {}", bdi(login)));
+            last = Some(recorded.last);
+            if recorded.count > 1 {
+                small.push(html!("{} times", recorded.count));
+            }
+            small.push(html!("until {}", time.short(ends_at)));
+
+            let silence = version(cx, &recorded.version.silence);
+            (Icon("silenced", "suppressed"), html!("<b>Silence {}</b>{}: {}", act.as_str(), user, silence))
+        }
         What::SilenceEnded(by) => {
             let user = by
                 .last_update()
@@ -168,10 +186,10 @@ fn line(
                 Some(_) => "Acknowledgement ended",
                 None => "Silence ended",
             };
-            (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence(cx, by.id.as_str())))
+            (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, version(cx, by)))
         }
         What::Muted(mute) => {
-            let (icon, by) = muted_by(cx, &timeline.labels, &mute.by, mute.from);
+            let (icon, by) = muted_by(cx, history, &timeline.labels, &mute.by, mute.from);
             let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(bdi);
             last = Some(mute.last);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
@@ -194,7 +212,7 @@ fn line(
                 }
                 _ => None,
             });
-            small = delivery_remarks(cx, notified, retried, is_cluster);
+            small = delivery_remarks(cx, history, notified, retried, is_cluster);
 
             if notified.cut.contains(&alert) {
                 let to = html!("{} ({})", bdi(&notified.target.receiver), listing(integrations));
@@ -213,8 +231,14 @@ fn line(
 }
 
 /// Returns the details shown under a delivery. `retried` has the failed attempts that preceded it.
-fn delivery_remarks(cx: &Context<'_>, notified: &Notified, retried: Option<&Failure>, is_cluster: bool) -> Vec<Html> {
-    let mut remarks = Vec::from_iter(reason(cx, notified));
+fn delivery_remarks(
+    cx: &Context<'_>,
+    history: &MergedHistory,
+    notified: &Notified,
+    retried: Option<&Failure>,
+    is_cluster: bool,
+) -> Vec<Html> {
+    let mut remarks = Vec::from_iter(reason(cx, history, notified));
     if is_cluster {
         remarks.push(html!("sent by {}", node_name(&cx.cluster(), &notified.node)));
     }
@@ -246,9 +270,9 @@ pub fn reasons(cx: &Context<'_>, outcomes: &[FiringOutcome], firing: &Firing) ->
         .collect()
 }
 
-fn reason(cx: &Context<'_>, notified: &Notified) -> Option<Html> {
+fn reason(cx: &Context<'_>, history: &MergedHistory, notified: &Notified) -> Option<Html> {
     let reason = match &notified.silence_ended {
-        Some(id) => html!("the silence {} has ended", silence(cx, id)),
+        Some(id) => html!("the silence {} has ended", past_silence(cx, history, id, notified.at)),
         None if notified.why == Why::NotifiedElsewhere => return None,
         None => Html::of(notified.why.as_str()),
     };

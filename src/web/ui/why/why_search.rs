@@ -105,7 +105,8 @@ impl Finding<'_> {
 
 pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     let request = cx.request;
-    let search = Search::read(cx, "why", "24h");
+    let mut search = Search::read(cx, "why", "24h");
+    search.query.silences = true;
     let field = |name: &str| request.query.text(name).unwrap_or_default();
     let only =
         field("outcome").parse::<Outcome>().ok().filter(|only| OUTCOMES.iter().any(|(outcome, _)| outcome == only));
@@ -124,7 +125,8 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
         return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
     }
 
-    let history = search.history(cx).await;
+    let mut history = search.history(cx).await;
+    history.add_stored_silences(cx.stored_silences());
     let mut all = findings(cx.config, &history);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
     all.sort_by_cached_key(|finding| {
@@ -246,7 +248,7 @@ fn totals(cx: &Context<'_>, search: &Search<'_>, all: &[Finding<'_>], only: Opti
 fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: &MergedHistory) -> Row {
     let notified = finding.notified.map(|(at, status)| (at, "ok", "good", decision_text::notified(cx, status)));
     let muted = finding.muted.map(|(at, by)| match by {
-        Muted::Silences(ids) if decision_text::are_acknowledgements(cx, ids) => {
+        Muted::Silences(ids) if decision_text::are_acknowledgements(history, ids, at) => {
             (at, "acknowledged", "suppressed", "acknowledged")
         }
         Muted::Silences(_) => (at, "silenced", "suppressed", "silenced"),

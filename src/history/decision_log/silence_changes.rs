@@ -1,0 +1,92 @@
+//! Writes the changes of silences to the decision log.
+//!
+//! Each node records all changes that it sees, so the record outlives the node that a user called. A change also
+//! records the version that it replaces, and so does the removal of a silence that ran out. So whatever applied in a
+//! period is still stored, or in a record from after the period's start, and no reader has to search further back.
+
+use std::{collections::HashMap, sync::Arc};
+
+use chrono::TimeDelta;
+use parking_lot::Mutex;
+
+use super::{Decision, Decisions, Group, Outcome, Run, Signature, Why};
+use crate::{
+    alert::Labels,
+    base::clock::Time,
+    state::silence::{Act, Recorder, Revision, Silence, SilenceId, Version},
+};
+
+/// An extension is only counted if the same login has extended the silence within this time. Programs such as kthxbye
+/// extend a silence every few minutes.
+const REPEATED_WITHIN: TimeDelta = TimeDelta::minutes(30);
+
+/// The silences that were extended lately, each with the counter and the time of its last extension.
+#[derive(Default)]
+struct Extensions {
+    runs: HashMap<SilenceId, (Run, Time)>,
+    swept_at: Time,
+}
+
+impl Decisions {
+    /// Returns the callback that records the changes of silences in this log.
+    #[must_use]
+    pub fn silence_recorder(&self) -> Recorder {
+        let log = self.clone();
+        let extensions = Mutex::<Extensions>::default();
+        Box::new(move |revision| log.record_revision(&revision, &mut extensions.lock()))
+    }
+
+    fn record_revision(&self, revision: &Revision<'_>, extensions: &mut Extensions) {
+        let Some(inner) = self.0.as_ref().filter(|inner| inner.sink.get().is_none()) else { return };
+        let now = inner.clock.now();
+        let write = |silence: &Silence, act| self.record(&mut Run::default(), || entry(silence, act));
+        extensions.sweep(now);
+
+        match *revision {
+            Revision::Changed { act: Act::Extended, before, after } => {
+                let login = after.last_update().map_or("", |update| &update.by);
+                let mut replaced = None;
+                self.note(extensions.run(&after.id, now), Signature::new().with_text(login), now, || {
+                    replaced = before;
+                    entry(after, Some(Act::Extended))
+                });
+                if let Some(replaced) = replaced {
+                    write(replaced, None);
+                }
+            }
+            Revision::Changed { act, before, after } => {
+                extensions.runs.remove(&after.id);
+                if let Some(before) = before {
+                    write(before, None);
+                }
+                write(after, Some(act));
+            }
+            Revision::Removed(silence) if silence.was_ended() => {}
+            Revision::Removed(silence) => write(silence, None),
+        }
+    }
+}
+
+impl Extensions {
+    /// Returns the counter for an extension of the silence `id` at `now`.
+    fn run(&mut self, id: &SilenceId, now: Time) -> &mut Run {
+        let (run, last) = self.runs.entry(id.clone()).or_default();
+        if now - std::mem::replace(last, now) > REPEATED_WITHIN {
+            run.end();
+        }
+        run
+    }
+
+    fn sweep(&mut self, now: Time) {
+        if (now - self.swept_at).abs() > REPEATED_WITHIN {
+            self.runs.retain(|_, (_, last)| now - *last <= REPEATED_WITHIN);
+            self.swept_at = now;
+        }
+    }
+}
+
+fn entry(silence: &Silence, act: Option<Act>) -> Box<Decision> {
+    let group = Arc::new(Group { key: "".into(), labels: Labels::default(), route: "".into() });
+    let empty = Decision::new(Outcome::NotDue, Why::NothingNew, "".into(), group);
+    Box::new(Decision { silence: Some(Version::encode(silence, act).into()), ..empty })
+}
