@@ -8,7 +8,7 @@ use super::{
         SilenceCommand, TemplateCommand,
     },
     configuration::check_config::CheckConfigArgs,
-    past::{replay::ReplayArgs, report::ReportArgs, why::WhyArgs},
+    past::{replay::ReplayArgs, report::ReportArgs, timeline::TimelineArgs, why::WhyArgs},
     rehearsing::{diff::DiffArgs, preview::PreviewArgs, test::TestArgs},
 };
 
@@ -64,6 +64,8 @@ pub enum Command {
     ///
     /// The argument is a fingerprint, or matchers as in `alert query`.
     Why(WhyArgs),
+    /// Show what happened to all matching alerts in the order of time, with the changes of their silences.
+    Timeline(TimelineArgs),
     /// Show who was notified of what in the past, from the cluster's records.
     Report(ReportArgs),
     /// Show what a file would have sent for the alerts that Prometheus had, or what a second file would change.

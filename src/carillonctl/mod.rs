@@ -54,7 +54,7 @@ use self::{
     commands::Command,
     configuration::{check_config, config_show, join, migrate, routes, template},
     context::Context,
-    past::{replay, report, why},
+    past::{replay, report, timeline, why},
     rehearsing::{diff, preview, test},
 };
 
@@ -133,6 +133,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Test(args) => test::run(&args, context, out).await,
         Command::Preview(args) => preview::run(&args, context, out).await,
         Command::Why(args) => why::run(&args, context, out).await,
+        Command::Timeline(args) => timeline::run(&args, context, out).await,
         Command::Report(args) => report::run(&args, context, out).await,
         Command::Replay(args) => replay::run(&args, context, out).await,
         Command::Migrate(args) => migrate::run(&args, context, out).await,

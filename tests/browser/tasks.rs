@@ -48,6 +48,7 @@ pub fn pages(server: &Server) -> Vec<(&'static str, String)> {
         ("alerts-mistake", "/alerts?filter=team%3D~%22(%22".to_owned()),
         ("alerts-silenced", "/alerts?state=silenced&state=inhibited".to_owned()),
         ("report", "/report".to_owned()),
+        ("timeline", "/timeline".to_owned()),
         ("silences", "/silences".to_owned()),
         ("silences-none", "/silences?state=pending".to_owned()),
         ("silence", format!("/silences/{silence}?done=created&id={silence}")),

@@ -44,6 +44,7 @@ mod spread;
 mod stored;
 #[path = "../support/mod.rs"]
 mod support;
+mod timeline;
 mod traces;
 mod upgrade;
 mod why;

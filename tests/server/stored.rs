@@ -173,6 +173,28 @@ fn recorded_decisions_are_counted() {
     }
 }
 
+#[test]
+fn recorded_changes_of_silences_are_told_without_the_silences() {
+    let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    copy("silence-changes/decisions", &dir.path().join("data/decisions"));
+    let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+
+    let text =
+        server.text("/api/v2/carillon/timeline?since=2027-01-05T00:00:00Z&until=2027-01-06T00:00:00Z&format=text");
+    let lines = Vec::from_iter(text.lines().filter(|line| line.contains("  silence  ")));
+    let changes = [
+        r#"made by ana: {alertname="Disk"} until"#,
+        "edited by ana: ",
+        "extended by ana 3 times up to",
+        r#"ended by ana: {alertname="Disk"}; author ops, "OPS-2""#,
+        "acknowledged by ana: ",
+        "handed back by ana: ",
+        r#"made by ana: {alertname=~"Disk|Other0|"#,
+        "ran out: ",
+    ];
+    assert!(lines.len() == changes.len() && lines.iter().zip(changes).all(|(line, it)| line.contains(it)), "{text}");
+}
+
 /// The report of a shadow on a recorded directory, while its Alertmanager is down, and the sums of its columns.
 fn shadows_report(recorded: &str, period: &str) -> (serde_json::Value, [u64; 5]) {
     let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");

@@ -10,10 +10,13 @@ use std::{
 
 use serde_json::json;
 
-use crate::support::{
-    cluster::{LocalCluster, Node},
-    hook::Hook,
-    pass, wait_for,
+use crate::{
+    support::{
+        cluster::{LocalCluster, Node},
+        hook::Hook,
+        pass, wait_for,
+    },
+    timeline,
 };
 
 /// Longer than the second node would take to send a duplicate.
@@ -77,6 +80,42 @@ fn the_earlier_release_notifies_and_this_build_does_not_repeat_it() {
 #[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
 fn this_build_notifies_and_the_earlier_release_does_not_repeat_it() {
     mixed_cluster(1);
+}
+
+#[test]
+#[ignore = "needs an earlier release in CARILLON_PREVIOUS"]
+fn the_earlier_release_shares_history_and_reads_the_log_after_a_rollback() {
+    let previous = std::env::var("CARILLON_PREVIOUS").expect("CARILLON_PREVIOUS names the earlier program");
+    let hook = Hook::start();
+    let mut cluster = LocalCluster::new(2, &timeline::config(&hook), &[]);
+    cluster.nodes[0].set_program(&previous);
+    cluster.start();
+    let got = timeline::play(&cluster.nodes, &hook);
+
+    let mixed = timeline::json_of(&cluster.nodes[1]);
+    assert_eq!(timeline::notifications(&mixed), got);
+    assert!(
+        !mixed["gaps"].to_string().contains("did not answer") && mixed.to_string().contains("\"made\""),
+        "{mixed:#}"
+    );
+
+    let check = |node: &Node| {
+        let report = node.get("/api/v2/carillon/report").unwrap();
+        assert_eq!([&report["total"]["firing"], &report["total"]["resolved"]], [2, 1], "{report}");
+        assert!(!report["gaps"].to_string().contains("did not answer"), "{report}");
+
+        let page = node.get("/api/v2/carillon/decisions?limit=500").unwrap();
+        let decisions = page["decisions"].as_array().unwrap();
+        assert!(decisions.iter().any(|it| it["node"] == "n1") && decisions.iter().all(|it| it["receiver"] == "team"));
+    };
+    check(&cluster.nodes[0]);
+
+    assert_eq!(cluster.nodes[1].stop(), Some(0));
+    cluster.nodes[1].set_program(&previous);
+    cluster.nodes[1].start();
+    cluster.wait_formed();
+    check(&cluster.nodes[1]);
+    assert!(!cluster.nodes[1].log().contains("damaged"), "{}", cluster.nodes[1].log());
 }
 
 #[test]

@@ -78,6 +78,7 @@ pub const ALL: &[Example] = &[
     ),
     ("Find out whether somebody was notified, and why", "why DiskFull instance=db-1"),
     ("Show all its events of the last two days", "why DiskFull instance=db-1 --since=2d"),
+    ("Show what happened in a data centre in the last three hours", "timeline dc=fra --since=3h"),
     ("Count the last week's notifications by team", "report --by=team"),
     ("Print the last 12 hours as text to hand over", "report --shift"),
     (

@@ -5,7 +5,7 @@ use crate::{
         clock::{Time, delta},
         time_zones::Tz,
     },
-    carillonctl::error::CtlError,
+    carillonctl::{error::CtlError, server::QueryParam},
     go::text::{parse_prometheus_duration, parse_time},
     history::merged::report::ReportOptions,
 };
@@ -43,6 +43,13 @@ impl PeriodArgs {
 /// Returns the `given` time zone name, or else the name of this machine's time zone.
 pub fn zone(given: Option<&String>) -> String {
     given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
+}
+
+/// Returns the query parameters for `--since` and `--until`. The texts are only validated here, and the server
+/// interprets them by its own clock.
+pub fn bounds(since: Option<&String>, until: Option<&String>, now: Time) -> Result<Vec<QueryParam>, CtlError> {
+    let given = [("since", since), ("until", until)].into_iter().filter_map(|(flag, text)| Some((flag, text?)));
+    given.map(|(flag, text)| moment(flag, text, now).map(|_| (flag, text.clone()))).collect()
 }
 
 /// Parses `text`, the value of `flag`, as a time or as a duration before `now`.

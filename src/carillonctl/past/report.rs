@@ -2,7 +2,7 @@
 
 use std::{io::Write, time::Duration};
 
-use super::period::{PeriodArgs, moment};
+use super::period::{PeriodArgs, bounds, moment};
 use crate::{
     alert::label_set,
     carillonctl::{
@@ -57,13 +57,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
         return Ok(write!(out, "{}", server.fetch_text("/report", &query).await?)?);
     }
 
-    for (flag, text) in [("since", &period.since), ("until", &period.until)] {
-        let Some(text) = text else { continue };
-        // The text is only validated here. The server interprets it by its own clock.
-        moment(flag, text, now)?;
-        query.push((flag, text.clone()));
-    }
-
+    query.extend(bounds(period.since.as_ref(), period.until.as_ref(), now)?);
     let text = server.fetch_text("/api/v2/carillon/report", &query).await?;
     let report = serde_json::from_str(&text)
         .map_err(|error| CtlError::Text(format!("the server's report cannot be read: {error}")))?;

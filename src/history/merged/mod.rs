@@ -11,6 +11,7 @@ pub mod report;
 mod silences;
 #[cfg(test)]
 mod tests;
+pub mod timeline;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -9,7 +9,10 @@ use super::{
 use crate::history::decision_log::{
     Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, ReadLimiter, Status,
 };
-use crate::state::silence::Silence;
+use crate::{
+    base::time_zones::Tz,
+    state::silence::{Act, Silence, Version},
+};
 
 /// The memory that a merged history may take in a container of 256 MiB.
 const BYTES_MAX: usize = 24 << 20;
@@ -354,4 +357,66 @@ fn a_report_does_not_count_what_was_cut_from_a_message() {
         let filtered = report(&collector.finish(&[]));
         assert_eq!((filtered.total.firing, filtered.total.resolved, filtered.receivers.len()), (0, 0, 0));
     }
+}
+
+fn timeline_of(decisions: &[Decision], lines_max: usize) -> timeline::Timeline {
+    let options = timeline::TimelineOptions { zone: Tz::UTC, has_heartbeats: false, lines_max, is_shadow: false };
+    timeline::Timeline::of(history(decisions, &[]), at(0), at(1440), &options)
+}
+
+/// Returns the first notification about the alert `name` of the host `number`, which began to fire a minute before.
+fn of_host(minute: i64, name: &str, number: usize) -> Decision {
+    let labels = Labels::from_pairs([("alertname", name), ("host", &format!("h{number}"))]);
+    let mut decision = sent("a", minute, &format!("{name}{number}"), minute - 1, None);
+    decision.alerts[0].fingerprint = labels.fingerprint();
+    decision.alerts[0].labels = Some(labels);
+    decision
+}
+
+#[test]
+fn a_storm_folds_into_counted_lines_and_its_cause_keeps_its_own() {
+    let hosts = (0..500).map(|number| of_host(2, "HostDown", number));
+    let names = (0..300).map(|number| of_host(4, &format!("Check{number:03}"), 0));
+    let timeline = timeline_of(&Vec::from_iter(hosts.chain(names).chain([of_host(2, "SwitchDown", 0)])), 100);
+
+    let lines = Vec::from_iter(timeline.events.iter().map(|line| (line.kind.as_str(), line.count, line.text.as_str())));
+    let checks = "300 alerts (1 Check000, 1 Check001, 1 Check002 and 297 more)";
+    assert_eq!(
+        lines,
+        [
+            ("fired", 500, "500 alerts (500 HostDown)"),
+            ("fired", 1, "SwitchDown host=h0"),
+            ("notified", 501, "501 notifications to pager (webhook[0]): 501 alerts (500 HostDown, 1 SwitchDown)"),
+            ("fired", 300, checks),
+            ("notified", 300, format!("300 notifications to pager (webhook[0]): {checks}").as_str()),
+        ]
+    );
+    assert!(timeline.gaps.is_empty() && timeline.events.iter().all(|line| line.alerts.len() <= 10));
+}
+
+#[test]
+fn a_cut_timeline_keeps_the_newest_lines_and_counts_the_rest() {
+    let decisions = Vec::from_iter((1..=100).map(|number| of_host(2 * number, &format!("A{number}"), 0)));
+    let timeline = timeline_of(&decisions, 10);
+
+    assert_eq!((timeline.events.len(), timeline.events[0].at), (10, at(191)));
+    assert_eq!(
+        timeline.gaps,
+        ["The events up to 2026-11-22 03:10:59 are left out (95 fired, 95 notified). \
+          Narrow the filter, or choose the end 2026-11-22T03:10:59.999Z."]
+    );
+}
+
+#[test]
+fn too_many_changes_of_silences_push_no_notification_out_of_the_history() {
+    let made = |number: i64| {
+        let start = at(0) + TimeDelta::seconds(number);
+        let silence = Silence::with_matchers(&number.to_string(), Vec::new(), start, at(2000), start);
+        let version = Version::encode(&silence, Some(Act::Created));
+        Decision { silence: Some(version.into()), at: start, last: start, ..sent("a", 0, "A", 0, None) }
+    };
+    let history = history(&Vec::from_iter([sent("a", 1, "A", 0, None)].into_iter().chain((0..50_000).map(made))), &[]);
+
+    assert_eq!((history.notifications.len(), history.gaps.len(), history.silences.is_cut), (1, 0, true));
+    assert!(history.silences.latest().count() < 12_000 && history.silences.at("49999", at(1440)).is_some());
 }

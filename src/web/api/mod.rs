@@ -27,6 +27,7 @@ mod serialized;
 mod silences;
 mod slow_clocks;
 mod status;
+mod timeline;
 
 #[cfg(test)]
 pub(crate) mod testing;
@@ -126,6 +127,7 @@ enum Endpoint<'p> {
     Silences,
     Decisions,
     Report,
+    Timeline,
     Reachability,
     /// `/carillon/receivers/{name}/test`, with the receiver's name still percent-encoded.
     ReceiverTest(&'p str),
@@ -145,6 +147,7 @@ impl<'p> Endpoint<'p> {
             "/silences" => Some(Endpoint::Silences),
             "/carillon/decisions" => Some(Endpoint::Decisions),
             "/carillon/report" => Some(Endpoint::Report),
+            "/carillon/timeline" => Some(Endpoint::Timeline),
             "/carillon/reachability" => Some(Endpoint::Reachability),
             path => {
                 let of_receiver = path.strip_prefix("/carillon/receivers/").and_then(|rest| rest.strip_suffix("/test"));
@@ -168,6 +171,7 @@ impl<'p> Endpoint<'p> {
             Endpoint::Silences => "/api/v2/silences",
             Endpoint::Decisions => "/api/v2/carillon/decisions",
             Endpoint::Report => "/api/v2/carillon/report",
+            Endpoint::Timeline => "/api/v2/carillon/timeline",
             Endpoint::Reachability => "/api/v2/carillon/reachability",
             Endpoint::ReceiverTest(_) => "/api/v2/carillon/receivers/{name}/test",
             Endpoint::Silence(_) => "/api/v2/silence/{silenceID}",
@@ -188,6 +192,7 @@ impl<'p> Endpoint<'p> {
             (Endpoint::Silence(_), _) => "api.getSilenceHandler",
             (Endpoint::Decisions, _) => "api.getDecisionsHandler",
             (Endpoint::Report, _) => "api.getReportHandler",
+            (Endpoint::Timeline, _) => "api.getTimelineHandler",
             (Endpoint::Reachability, _) => "api.getReachabilityHandler",
             (Endpoint::ReceiverTest(_), _) => "api.postReceiverTestHandler",
         }
@@ -217,6 +222,7 @@ pub fn need(method: &Method, path: &str) -> Option<Need> {
         | Endpoint::Groups
         | Endpoint::Decisions
         | Endpoint::Report
+        | Endpoint::Timeline
         | Endpoint::Reachability => {
             return None;
         }
@@ -346,6 +352,7 @@ impl Api {
             (Endpoint::Silences, _) => silences::get_all(silences, *mode, &query()),
             (Endpoint::Decisions, _) => decisions::get(decisions, alerts, *mode, clock.now(), &query()).await,
             (Endpoint::Report, _) => report::get(&self.handles, &query()).await,
+            (Endpoint::Timeline, _) => timeline::get(&self.handles, &query()).await,
             (Endpoint::Reachability, _) => Ok(reachability::get(&self.reachability_reports().await)),
             (Endpoint::ReceiverTest(name), _) => {
                 let tests = self.receiver_tests.get();

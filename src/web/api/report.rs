@@ -15,19 +15,21 @@ use super::{
     query::Query as Parameters,
     serialized,
 };
-use crate::history::{
-    decision_log::{DownloadPermit, Query},
-    merged::{
-        MergedHistory,
-        report::{Report, ReportOptions, Row},
+use crate::{
+    base::clock::Time,
+    history::{
+        decision_log::{DownloadPermit, Query},
+        merged::{
+            MergedHistory,
+            report::{Report, ReportOptions, Row},
+        },
     },
 };
 
 pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Result<Answer, BadParameter> {
     let now = handles.clock.now();
     let text = |name| parameters.last(name).filter(|text| !text.is_empty());
-    let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
-    let since = since.unwrap_or(until.unwrap_or(now) - TimeDelta::days(7));
+    let (query, since) = parse_selection(handles, parameters, TimeDelta::days(7), now)?;
     let options = ReportOptions::read(text("by"), text("night"), text("tz"))
         .map_err(|(name, why)| BadParameter(format!("bad {name}: {why}")))?;
 
@@ -35,15 +37,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     if !matches!(format, "json" | "csv") {
         return Err(BadParameter("bad parameter format: neither json nor csv".to_owned()));
     }
-    if since >= until.unwrap_or(now) {
-        return Err(BadParameter("bad parameter since: the period is empty".to_owned()));
-    }
-
-    let words = parameters.all("word").map(str::to_lowercase).collect();
-    let query = Query { matchers, words, receiver, since: Some(since), until, ..Query::default() };
-    let has_heartbeats: bool = text("heartbeats")
-        .map_or(Ok(true), str::parse)
-        .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))?;
+    let has_heartbeats = wants_heartbeats(parameters)?;
 
     let download = handles.decisions.limiter().download_permit().await;
     let mut history = MergedHistory::read(&handles.decisions, &query, now).await;
@@ -59,6 +53,30 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
         return Ok(csv_file(&report, download));
     }
     Ok(serialized::answer_in(&fields(report), |text| download.of(text)))
+}
+
+/// Parses the parameters that select alerts, receivers and a period, and also returns the period's start. `length` is
+/// that of a period without `since`.
+pub(super) fn parse_selection(
+    handles: &Handles,
+    parameters: &Parameters<'_>,
+    length: TimeDelta,
+    now: Time,
+) -> Result<(Query, Time), BadParameter> {
+    let Query { matchers, receiver, since, until, .. } = parse_query(&handles.alerts, handles.mode, now, parameters)?;
+    let since = since.or(until.unwrap_or(now).checked_sub_signed(length));
+    let Some(since) = since.filter(|since| *since < until.unwrap_or(now)) else {
+        return Err(BadParameter("bad parameter since: the period is empty".to_owned()));
+    };
+
+    let words = parameters.all("word").map(str::to_lowercase).collect();
+    Ok((Query { matchers, words, receiver, since: Some(since), until, ..Query::default() }, since))
+}
+
+pub(super) fn wants_heartbeats(parameters: &Parameters<'_>) -> Result<bool, BadParameter> {
+    let text = parameters.last("heartbeats").filter(|text| !text.is_empty());
+    text.map_or(Ok(true), str::parse)
+        .map_err(|_| BadParameter("bad parameter heartbeats: neither true nor false".to_owned()))
 }
 
 #[derive(Serialize)]

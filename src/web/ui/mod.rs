@@ -279,6 +279,7 @@ impl Ui {
             (Endpoint::Why, None) => why_search::page(cx, alerts).await,
             (Endpoint::WhyAlert(id), None) => why::page(cx, alerts, decisions, dispatcher, id, tester.is_some()).await,
             (Endpoint::Report, None) => report::page(cx, silences).await,
+            (Endpoint::Timeline, None) => report::timeline::page(cx, silences).await,
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {

@@ -25,6 +25,7 @@ pub enum Endpoint<'p> {
     /// The Why page of the alert with this fingerprint.
     WhyAlert(&'p str),
     Report,
+    Timeline,
     Cluster,
     Routes,
     Status,
@@ -60,6 +61,7 @@ impl<'p> Endpoint<'p> {
             "/silences/acknowledge" => Endpoint::Acknowledge,
             "/why" => Endpoint::Why,
             "/report" => Endpoint::Report,
+            "/timeline" => Endpoint::Timeline,
             "/cluster" => Endpoint::Cluster,
             "/routes" => Endpoint::Routes,
             "/status" => Endpoint::Status,
@@ -139,6 +141,7 @@ impl<'p> Endpoint<'p> {
             Endpoint::Why => "/why",
             Endpoint::WhyAlert(_) => "/why/:fingerprint",
             Endpoint::Report => "/report",
+            Endpoint::Timeline => "/timeline",
             Endpoint::Cluster => "/cluster",
             Endpoint::Routes => "/routes",
             Endpoint::Status => "/status",

@@ -31,6 +31,7 @@ mod shipped_rules;
 mod silence_ends;
 mod site;
 mod storm;
+mod timeline;
 mod why;
 
 /// Plays `CARILLON_SEEDS` seeds from `CARILLON_SEED` on, and fails with the harms that `play` has returned.

@@ -1,7 +1,9 @@
 //! The Report page: who was notified of what in a period, as figures, a chart and lists, and the last shift as text.
+//! The Timeline page shares its tab, its filter and its period.
 
 mod chart;
 mod shift;
+pub(super) mod timeline;
 
 use std::{cmp::Reverse, collections::HashMap};
 
@@ -14,6 +16,7 @@ use self::{
     shift::{LastFailure, SHIFT},
 };
 use super::{
+    address::UrlBuilder,
     context::Context,
     html::{self, Html, Shown, count, cut, html, matcher_text, number, shown_text},
     layout::{Layout, Tab},
@@ -56,6 +59,7 @@ struct ReportPage<'r> {
     search: Search<'r>,
     choice: Choice,
     gaps: Vec<String>,
+    views: Html,
     period: String,
     report: &'r Report,
     /// The key figures, each as value, description, and value in the previous period.
@@ -162,17 +166,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let shift = search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT)));
     let chart = Chart::of(&history, &search, &request.time, &report_options);
 
-    let toggled = search.without("report", &["heartbeats"]);
-    let heartbeats = if has_heartbeats {
-        Some((toggled.build(), "Leave out heartbeats and drills".to_owned()))
-    } else {
-        (left_out > 0).then(|| {
-            (
-                toggled.with("heartbeats", "true").build(),
-                format!("Count heartbeats and drills too ({})", number(left_out)),
-            )
-        })
-    };
+    let heartbeats = heartbeats_link(&search, has_heartbeats, left_out, "Count");
 
     let is_short = history.until - search.since <= TimeDelta::hours(25);
     let (pages, has_more_pages) = notification_rows(cx, &history, |at| is_short || report_options.is_night(at));
@@ -202,6 +196,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         layout: cx.layout(Tab::Report, "Report"),
         choice: Choice { name: "by", title: "Count by", options },
         gaps: report.gaps.clone(),
+        views: views(&search),
         period: format!("{} to {}", report_options.time(report.from), report_options.time(report.until)),
         figures: figures(&report, before.as_ref(), &report_options),
         heartbeats,
@@ -224,6 +219,30 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         search,
     };
     render(StatusCode::OK, &page)
+}
+
+/// Renders the switch between Report and Timeline, which keeps the filter and the period.
+fn views(search: &Search<'_>) -> Html {
+    let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
+    let link = |path: &str, text: &str| {
+        let href = search.without(path, &["since"]).with("since", span).build();
+        let current = (path == search.path).then(|| html!(" aria-current=\"true\""));
+        html!("<a href=\"{}\"{}>{}</a>", href, current, text)
+    };
+
+    let links = html!("{}{}", link("report", "Report"), link("timeline", "Timeline"));
+    html!("<span class=\"seg\" role=\"group\" aria-label=\"View\">{}</span>", links)
+}
+
+/// Returns URL and text of the link that includes the heartbeats or leaves them out, unless there are none.
+fn heartbeats_link(search: &Search<'_>, has_heartbeats: bool, left_out: usize, verb: &str) -> Option<(String, String)> {
+    let toggled = search.without(search.path, &["heartbeats"]);
+    if has_heartbeats {
+        return Some((toggled.build(), "Leave out heartbeats and drills".to_owned()));
+    }
+
+    let text = format!("{verb} heartbeats and drills too ({})", number(left_out));
+    (left_out > 0).then(|| (toggled.with("heartbeats", "true").build(), text))
 }
 
 /// Drops the `[0]` from integration names that need no index. The API and the exports keep every index.
@@ -413,14 +432,16 @@ fn notification_rows(
 }
 
 fn export(cx: &Context<'_>, search: &Search<'_>, report: &Report) -> String {
-    let mut to = cx.request.to("api/v2/carillon/report").with("since", &format_api_time(search.since));
+    let to = selection(cx, "api/v2/carillon/report", search, report.until);
+    to.with("by", &report.by).with("night", &report.night).build()
+}
+
+/// Returns the URL of the API's `path` for the alerts, receivers and period of `search`.
+fn selection(cx: &Context<'_>, path: &str, search: &Search<'_>, until: Time) -> UrlBuilder {
+    let mut to = cx.request.to(path).with("since", &format_api_time(search.since));
     to = search.query.matchers.iter().fold(to, |to, matcher| to.with("filter", &matcher.to_string()));
     to = search.query.words.iter().fold(to, |to, word| to.with("word", word));
     to = search.query.receiver.iter().fold(to, |to, receiver| to.with("receiver", receiver.text()));
 
-    to.with("until", &format_api_time(report.until))
-        .with("by", &report.by)
-        .with("night", &report.night)
-        .with("tz", &report.time_zone)
-        .build()
+    to.with("until", &format_api_time(until)).with("tz", cx.request.time.zone.name())
 }

@@ -1,5 +1,5 @@
-//! The search bar of the Why and Report pages. It selects from the notification history of all nodes by label filter,
-//! receiver and period.
+//! The search bar of the Why, Report and Timeline pages. It selects from the notification history of all nodes by label
+//! filter, receiver and period.
 
 use chrono::TimeDelta;
 
@@ -38,7 +38,7 @@ pub struct Search<'r> {
     pub errors: Vec<String>,
 }
 
-/// An extra select that a page adds to the search bar.
+/// An extra select that a page adds to the search bar, unless it has no options.
 pub struct Choice {
     pub name: &'static str,
     pub title: &'static str,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::web::ui::address::Pairs;
 
-const VIEWS: [&str; 5] = ["/alerts?", "/alerts?wall=1&", "/silences?", "/why?", "/report?"];
+const VIEWS: [&str; 6] = ["/alerts?", "/alerts?wall=1&", "/silences?", "/why?", "/report?", "/timeline?"];
 
 /// Returns the filter terms that `page` passes on to the next page.
 fn terms(page: &str) -> Vec<String> {

@@ -87,7 +87,7 @@ async fn a_completion_keeps_the_terms_before_it() {
 async fn a_chip_goes_back_into_the_field_on_each_page() {
     let browser = with_three_alerts().await;
 
-    for path in ["/alerts", "/silences", "/why", "/report"] {
+    for path in ["/alerts", "/silences", "/why", "/report", "/timeline"] {
         let page = browser.page(&format!("{path}?filter={}", escaped("a=\"<&>\" b=2"))).await;
         let edit = links(&page).into_iter().find(|link| link.contains("edit=")).unwrap();
         let page = browser.page(&resolved(path, &edit)).await;

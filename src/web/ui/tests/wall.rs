@@ -169,8 +169,18 @@ async fn an_expired_expected_alert_is_reported_until_its_missing_alert_fires() {
 #[tokio::test]
 async fn a_failed_reload_is_in_the_header_of_every_view() {
     let browser = Browser::new();
-    let views =
-        ["/alerts", "/alerts?wall=1", "/ui/live", "/silences", "/why", "/report", "/cluster", "/routes", "/status"];
+    let views = [
+        "/alerts",
+        "/alerts?wall=1",
+        "/ui/live",
+        "/silences",
+        "/why",
+        "/report",
+        "/timeline",
+        "/cluster",
+        "/routes",
+        "/status",
+    ];
 
     for has_failed in [true, false] {
         browser.api.metrics.config_last_reload_successful.set(i64::from(!has_failed));
