@@ -35,7 +35,7 @@ use crate::{
     },
     state::{
         alert_store::Alerts,
-        replication::{ConfigHashes, DestinationHashes},
+        replication::{ConfigHashes, DestinationHash},
     },
     template::{TemplateError, Templates},
 };
@@ -375,24 +375,18 @@ impl Reloader {
 /// Sets the `hashes` by which peers tell whether they would notify the same people as this node.
 fn set_hashes(hashes: &ConfigHashes, loaded: &Loaded) {
     hashes.set(loaded.hash, loaded.content_hash);
-    hashes.set_destinations(destination_hashes(loaded));
+    hashes.set_destinations(destination_hash(loaded));
     hashes.secret_files.store(Arc::clone(&loaded.secret_files));
 }
 
-fn destination_hashes(loaded: &Loaded) -> Option<DestinationHashes> {
+fn destination_hash(loaded: &Loaded) -> Option<DestinationHash> {
     let files = Arc::clone(&loaded.secret_files);
     if !files.has_destinations() {
         return None;
     }
 
     let router = Router::new(&loaded.config.route);
-    let same_files = Arc::clone(&files);
-    Some(DestinationHashes {
-        of_alert: Box::new(move |labels| {
-            files.destination_hash(router.routes_of(labels).map(|route| &*route.receiver))
-        }),
-        of_receiver: Box::new(move |receiver| same_files.destination_hash([receiver].into_iter())),
-    })
+    Some(Box::new(move |labels| files.destination_hash(router.routes_of(labels).map(|route| &*route.receiver))))
 }
 
 #[cfg(test)]

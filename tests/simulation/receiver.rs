@@ -321,7 +321,6 @@ fn answer_of(end: End) -> Answer {
             counts_at_once: false,
             may_be_content: false,
             is_template_error: false,
-            is_key_refused: false,
         })
     };
     match end {
@@ -336,7 +335,6 @@ fn answer_of(end: End) -> Answer {
             counts_at_once: false,
             may_be_content: false,
             is_template_error: false,
-            is_key_refused: false,
         }),
         End::BadGateway => error("unexpected status code 502", FailureReason::ServerError, Progress::Refused),
         End::NotSent => error("connection refused", FailureReason::Other, Progress::NotSent),

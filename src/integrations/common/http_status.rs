@@ -64,7 +64,6 @@ pub fn check_with(
         counts_at_once: is_rate_limited && !retry_codes.contains(&status),
         may_be_content: matches!(status, 400 | 413 | 422),
         is_template_error: false,
-        is_key_refused: matches!(status, 401 | 403 | 404),
     })
 }
 
@@ -104,7 +103,6 @@ pub fn refused(message: &str) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 
@@ -126,7 +124,6 @@ pub fn unreadable(message: &str) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 
@@ -155,7 +152,6 @@ pub fn no_answer(error: HttpError) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 
@@ -171,7 +167,6 @@ pub fn unsendable(message: impl Into<String>) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 

@@ -299,7 +299,6 @@ impl WeChat {
                 counts_at_once: false,
                 may_be_content: false,
                 is_template_error: false,
-                is_key_refused: false,
             });
         }
 

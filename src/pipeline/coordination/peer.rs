@@ -21,7 +21,7 @@ use super::{
     records::JoinedRecords,
 };
 use crate::{
-    alert::{Answered, Entry},
+    alert::Answered,
     base::{clock::Clock, durations::GROUPS_LIMIT},
     pipeline::notify::peer::{
         Neighbours, Order, PeerAttempts, PeerGroup, PeerNames, PeerWaits, Position, Question, Step, claims::KeyId,
@@ -110,12 +110,6 @@ impl Neighbours for ClusterPeer {
             }
             Vec::new()
         })
-    }
-
-    fn offer_refused(&self, receiver: &str, alerts: &[Arc<Entry>]) {
-        if let Some(records) = self.records.get().and_then(Weak::upgrade) {
-            records.publisher.publish_refused(receiver, alerts);
-        }
     }
 
     fn members(&self) -> PeerNames {

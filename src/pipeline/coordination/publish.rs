@@ -115,16 +115,6 @@ impl Publisher {
         }
     }
 
-    /// Sends `alerts` at once, marked as refused by `receiver`. Does nothing if no file holds that receiver's URL or key,
-    /// because then the peers have the alerts, or have ignored them for another reason.
-    pub fn publish_refused(&self, receiver: &str, alerts: &[Arc<Entry>]) {
-        let Some(refusal) = self.replica.refusal_by(receiver) else { return };
-        for entry in alerts {
-            let record = self.replica.share_refused(entry, Some(refusal.clone()));
-            self.broadcast(Kind::Alert, &entry.fingerprint().0.to_be_bytes(), record);
-        }
-    }
-
     /// Cancels the delayed send of an alert that a peer has sent in the same state.
     pub fn on_received(&self, alert: Fingerprint, record: &Alert) {
         let mut waiting = self.waiting.lock();

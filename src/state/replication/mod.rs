@@ -30,7 +30,7 @@ use crate::{
 };
 
 pub use persister::{AlertPersister, STORED_END_AGE_MAX};
-pub use wire::{Refusal, decode_alert, encode_alert};
+pub use wire::{decode_alert, encode_alert};
 
 /// A size limit in bytes for the annotations of one alert when it is sent to peers. If they are larger in total, the
 /// long ones are left out.
@@ -70,23 +70,16 @@ pub struct Replica {
     pub config_hash: Arc<ConfigHashes>,
 }
 
-/// Hashes the content of the *destination files*, which say who is notified, such as a receiver's `url_file`. Each
-/// function returns `None` if there is no such file, or if one cannot be read.
-pub struct DestinationHashes {
-    /// Covers all receivers of an alert with the given labels.
-    pub of_alert: HashOf<Labels>,
-    /// Covers the receiver of the given name.
-    pub of_receiver: HashOf<str>,
-}
-
-type HashOf<T> = Box<dyn Fn(&T) -> Option<u64> + Send + Sync>;
+/// A function that hashes the content of the files that say who is notified of an alert with the given labels, such as
+/// its receiver's `url_file`. It returns `None` if there is no such file, or if one cannot be read.
+pub type DestinationHash = Box<dyn Fn(&Labels) -> Option<u64> + Send + Sync>;
 
 /// The hashes of the active configuration. They are 0 until one is loaded.
 #[derive(Default)]
 pub struct ConfigHashes {
     text: AtomicU64,
     content: AtomicU64,
-    destinations: ArcSwapOption<DestinationHashes>,
+    destinations: ArcSwapOption<DestinationHash>,
     /// The configuration's secret files, which have a hash of each receiver's destination files.
     pub secret_files: ArcSwap<SecretFiles>,
 }
@@ -97,17 +90,13 @@ impl ConfigHashes {
         self.content.store(content, Ordering::Relaxed);
     }
 
-    /// Sets the functions that hash the destination files, or `None` if the configuration has no such file.
-    pub fn set_destinations(&self, hashes: Option<DestinationHashes>) {
-        self.destinations.store(hashes.map(Arc::new));
+    /// Sets the function that hashes an alert's destination files, or `None` if the configuration has no such file.
+    pub fn set_destinations(&self, hash: Option<DestinationHash>) {
+        self.destinations.store(hash.map(Arc::new));
     }
 
     fn destination(&self, labels: &Labels) -> Option<u64> {
-        self.destinations.load().as_ref().and_then(|hashes| (hashes.of_alert)(labels))
-    }
-
-    fn destination_of_receiver(&self, receiver: &str) -> Option<u64> {
-        self.destinations.load().as_ref().and_then(|hashes| (hashes.of_receiver)(receiver))
+        self.destinations.load().as_ref().and_then(|hash| hash(labels))
     }
 
     /// Returns the hash of the configuration file's bytes. It is still sent, because a node of 0.8.0 takes a missing
@@ -167,7 +156,7 @@ impl Replica {
         if !has_same_config && is_new() {
             return Ok(Merged::ConfigMismatch);
         }
-        if origin.destination_hash.is_some() && is_new() && self.has_other_destination(&alert, &origin) {
+        if origin.destination_hash.is_some() && is_new() && self.has_other_destination(&alert, origin) {
             return Ok(Merged::OtherDestination);
         }
 
@@ -176,18 +165,9 @@ impl Replica {
 
     /// Whether this node would send `alert` to somebody else than the peer that `origin` describes. If either hash is
     /// unknown, as with an unreadable file or an older release, the nodes count as equal, so that no alert is lost.
-    ///
-    /// They also count as equal if a receiver has refused the peer's URL or key, and this node has another one for that
-    /// receiver. The peer's file is then more likely wrong than meant for another site.
-    fn has_other_destination(&self, alert: &Alert, origin: &Origin) -> bool {
-        let differs = |own: Option<u64>, theirs: u64| own.is_some_and(|own| own != theirs);
-        let may_be_wrong = |refusal: &Refusal| {
-            differs(self.config_hash.destination_of_receiver(&refusal.receiver), refusal.destination_hash)
-        };
-
+    fn has_other_destination(&self, alert: &Alert, origin: Origin) -> bool {
         let Some(theirs) = origin.destination_hash else { return false };
-        differs(self.config_hash.destination(&alert.labels), theirs)
-            && !origin.refusal.as_ref().is_some_and(may_be_wrong)
+        self.config_hash.destination(&alert.labels).is_some_and(|own| own != theirs)
     }
 
     /// Merges a resolved alert from a peer, even if it ended too long ago for a normal merge. Use it only when a peer
@@ -197,7 +177,7 @@ impl Replica {
     /// `bytes` is not a valid record of an alert.
     pub fn merge_undelivered_end(&self, bytes: &[u8], now: Time) -> Result<Merged, SnapshotError> {
         let (alert, origin) = decode_shared(bytes)?;
-        if self.has_other_destination(&alert, &origin) {
+        if self.has_other_destination(&alert, origin) {
             return Ok(Merged::OtherDestination);
         }
 
@@ -221,19 +201,6 @@ impl Replica {
     /// Encodes an alert for the peers. If its annotations are too large, the long ones are left out.
     #[must_use]
     pub fn share(&self, entry: &Entry) -> Vec<u8> {
-        self.share_refused(entry, None)
-    }
-
-    /// Describes that `receiver` has refused this node's URL or key. Returns `None` if that is in no readable file.
-    #[must_use]
-    pub fn refusal_by(&self, receiver: &str) -> Option<Refusal> {
-        let destination_hash = self.config_hash.destination_of_receiver(receiver)?;
-        Some(Refusal { receiver: receiver.to_owned(), destination_hash })
-    }
-
-    /// Like [`Replica::share`], and tells the peers of the `refusal`.
-    #[must_use]
-    pub fn share_refused(&self, entry: &Entry, refusal: Option<Refusal>) -> Vec<u8> {
         let mut alert = entry.alert();
         if alert.annotations.size() > SHARED_BYTES_MAX {
             alert.annotations =
@@ -245,7 +212,6 @@ impl Replica {
             content_hash: self.config_hash.content(),
             only_on_disk: entry.source() == Source::Disk,
             destination_hash: self.config_hash.destination(&alert.labels),
-            refusal,
         };
         encode_shared(&alert, origin)
     }

@@ -62,23 +62,11 @@ struct AlertMessage {
     is_stored: bool,
     #[prost(fixed64, optional, tag = "19")]
     destination_hash: Option<u64>,
-    #[prost(message, optional, tag = "20")]
-    refusal: Option<Refusal>,
-}
-
-/// Says that a receiver has refused the URL or key with which the sending node tried to notify an alert.
-#[derive(Clone, PartialEq, prost::Message)]
-pub struct Refusal {
-    #[prost(string, tag = "1")]
-    pub(super) receiver: String,
-    /// The hash of the sending node's destination files for that receiver alone.
-    #[prost(fixed64, tag = "2")]
-    pub(super) destination_hash: u64,
 }
 
 /// The fields of a replicated alert that describe the node that sent it, such as the hash of its configuration. Older
 /// releases leave out some or all of them.
-#[derive(Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Origin {
     /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the node did not send one.
     pub text_hash: u64,
@@ -86,9 +74,8 @@ pub(super) struct Origin {
     /// Whether the sending node has only loaded the alert from its disk, and has had no confirmation that it is still
     /// current.
     pub only_on_disk: bool,
-    /// The hash of the sending node's destination files for this alert (see [`super::DestinationHashes`]).
+    /// The hash of the sending node's destination files for this alert (see [`super::DestinationHash`]).
     pub destination_hash: Option<u64>,
-    pub refusal: Option<Refusal>,
 }
 
 impl AlertMessage {
@@ -117,7 +104,6 @@ impl AlertMessage {
             content_hash: 0,
             is_stored: false,
             destination_hash: None,
-            refusal: None,
         }
     }
 }
@@ -138,13 +124,12 @@ fn append(alert: &Alert, origin: Origin, out: &mut Vec<u8>) {
         static REUSED: Cell<AlertMessage> = Cell::default();
     }
 
-    let Origin { text_hash: config_hash, content_hash, only_on_disk, destination_hash, refusal } = origin;
+    let Origin { text_hash: config_hash, content_hash, only_on_disk, destination_hash } = origin;
     let message = AlertMessage {
         config_hash,
         content_hash,
         is_stored: only_on_disk,
         destination_hash,
-        refusal,
         ..REUSED.take().refilled(alert)
     };
     let start = out.len();
@@ -213,7 +198,6 @@ pub(super) fn decode_shared(bytes: &[u8]) -> Result<(Alert, Origin), SnapshotErr
         content_hash: message.content_hash,
         only_on_disk: message.is_stored,
         destination_hash: message.destination_hash,
-        refusal: message.refusal,
     };
     Ok((alert, origin))
 }

@@ -107,7 +107,6 @@ impl Notifier for Receivers {
                 counts_at_once: false,
                 may_be_content: false,
                 is_template_error: false,
-                is_key_refused: false,
             }),
             None => {
                 self.sent.lock().push(Sent::of(n));

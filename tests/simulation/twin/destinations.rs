@@ -136,7 +136,6 @@ fn error(reason: FailureReason, progress: Progress) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 

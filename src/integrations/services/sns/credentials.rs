@@ -109,7 +109,6 @@ pub(super) fn unavailable(message: &str) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
 

@@ -125,7 +125,6 @@ impl Notifier for PagerClient {
                     counts_at_once: false,
                     may_be_content: false,
                     is_template_error: false,
-                    is_key_refused: false,
                 });
             }
 

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::{
-    alert::{self, Alert, Answered, Entry, Fingerprint},
+    alert::{self, Alert, Answered, Fingerprint},
     base::clock::Time,
     state::nflog::{LogEntry, LogKey},
 };
@@ -73,10 +73,6 @@ pub trait Neighbours: fmt::Debug + Send + Sync {
     fn failed_on_peers(&self) -> HashMap<claims::KeyId, u64> {
         HashMap::new()
     }
-
-    /// Sends `alerts` to the peers again, because `receiver` has refused this node's URL or key. A peer whose file for
-    /// that receiver differs now takes them.
-    fn offer_refused(&self, _receiver: &str, _alerts: &[Arc<Entry>]) {}
 
     fn members(&self) -> PeerNames;
 

@@ -41,7 +41,7 @@ impl Explanation<'_> {
             texts.insert(
                 0,
                 html!(
-                    "This node has just started, and lacks another alert of the group that was notified as firing. So it \
+                    "This node has just started, and the group lacks another alert that was notified as firing. So it \
                      does not close the incident before {}, unless it gets that alert’s end.",
                     self.request.time.clock(until)
                 ),

@@ -52,7 +52,6 @@ impl Outage {
             counts_at_once: false,
             may_be_content: false,
             is_template_error: false,
-            is_key_refused: false,
         }
     }
 }

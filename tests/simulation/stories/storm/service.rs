@@ -124,6 +124,5 @@ fn refusal(status: u16, retry_after: Option<Duration>) -> NotifyError {
         counts_at_once: false,
         may_be_content: false,
         is_template_error: false,
-        is_key_refused: false,
     }
 }
