@@ -74,7 +74,7 @@ pub(crate) struct Grant {
 enum Lane {
     Pool,
     /// In the pool, and larger than half of the budget. The last message may overdraw the pool, so that no message is
-    /// too large to get its turn. Only one of these is in flight, to bound that excess.
+    /// too large to get its turn. To bound that excess, a second one of this size starts only if it fits.
     Giant,
     Reserve,
 }
@@ -123,8 +123,7 @@ impl<J> MessageMemory<J> {
             return None;
         }
 
-        let may_use_reserve = !self.held.contains_key(integration) && self.reserve_used + bytes <= budget.reserve();
-        let lane = self.lane_in_pool(integration, bytes, budget).or(may_use_reserve.then_some(Lane::Reserve))?;
+        let lane = self.lane(integration, bytes, budget)?;
         Some(self.grant(integration.clone(), bytes, lane))
     }
 
@@ -143,13 +142,13 @@ impl<J> MessageMemory<J> {
 
     /// Takes the next notification for which there is memory from the queues. The integrations take turns.
     pub fn next(&mut self, budget: AlertMemory) -> Option<(J, Grant)> {
-        if self.free(budget) == 0 {
+        if self.free(budget) == 0 && self.reserve_used + SMALL_BYTES > budget.reserve() {
             return None;
         }
 
         let (index, lane) = self.rotation.iter().enumerate().find_map(|(index, integration)| {
             let (_, bytes) = self.queues.get(integration)?.front()?;
-            Some((index, self.lane_in_pool(integration, *bytes, budget)?))
+            Some((index, self.lane(integration, *bytes, budget)?))
         })?;
         let integration = self.rotation.remove(index)?;
 
@@ -185,6 +184,12 @@ impl<J> MessageMemory<J> {
         budget.pool().saturating_sub(self.pool_used)
     }
 
+    /// Returns where a message of `bytes` to `integration` gets its memory; `None` if it gets none now.
+    fn lane(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Lane> {
+        let may_use_reserve = !self.held.contains_key(integration) && self.reserve_used + bytes <= budget.reserve();
+        self.lane_in_pool(integration, bytes, budget).or(may_use_reserve.then_some(Lane::Reserve))
+    }
+
     /// Returns how a message of `bytes` to `integration` counts in the pool; `None` if it gets no memory there now.
     fn lane_in_pool(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Lane> {
         let held = self.held.get(integration).copied().unwrap_or(0);
@@ -192,7 +197,11 @@ impl<J> MessageMemory<J> {
             return None;
         }
 
-        if budget.is_giant(bytes) { (!self.has_giant).then_some(Lane::Giant) } else { Some(Lane::Pool) }
+        match (budget.is_giant(bytes), self.has_giant) {
+            (false, _) => Some(Lane::Pool),
+            (true, false) => Some(Lane::Giant),
+            (true, true) => (bytes <= self.free(budget)).then_some(Lane::Pool),
+        }
     }
 
     fn grant(&mut self, integration: IntegrationKey, bytes: usize, lane: Lane) -> Grant {
@@ -257,6 +266,26 @@ mod tests {
 
         assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_some());
         assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_none());
+    }
+
+    #[test]
+    fn an_integrations_queued_message_follows_its_first_while_a_storm_overdraws_the_pool() {
+        let mut memory = MessageMemory::default();
+        assert_eq!(storm(&mut memory, 1, 1, 64 * MIB).len(), 1);
+
+        let first = memory.try_grant(&key(99), MIB, FULL).unwrap();
+        memory.queue(&key(99), 7, MIB);
+        assert!(memory.next(FULL).is_none());
+        memory.release(&first);
+        assert_eq!(memory.next(FULL).unwrap().0, 7);
+    }
+
+    #[test]
+    fn a_second_message_of_over_half_the_budget_starts_if_it_fits() {
+        let budget = AlertMemory { used: 28 * MIB, ..FULL };
+        let mut memory = MessageMemory::<()>::default();
+        let started = [0, 1, 2].map(|index| memory.try_grant(&key(index), 36 * MIB, budget).is_some());
+        assert_eq!(started, [true, true, false]);
     }
 
     #[test]
