@@ -80,6 +80,10 @@ fn of_tracing(loaded: &Loaded, context: &BuildContext, places: &[Place]) -> Opti
 
 /// Whether `error` may come from a variable in `settings` that only the server's side replaces by its value.
 fn may_be_variable<'p>(error: &HttpConfigError, mut settings: impl Iterator<Item = &'p Place>) -> bool {
+    if let HttpConfigError::HeaderName(name) = error {
+        return name.contains('$');
+    }
+
     matches!(error, HttpConfigError::Tls(_) | HttpConfigError::Proxy(_) | HttpConfigError::Address(_))
         && settings.any(|place| PARSED_KEYS.contains(&&*place.key) && place.value.contains('$'))
 }
@@ -97,6 +101,12 @@ mod tests {
 
     fn webhook(name: &str, http_config: &str) -> String {
         format!("{{name: {name}, webhook_configs: [{{url: 'http://x/', http_config: {{{http_config}}}}}]}}")
+    }
+
+    #[test]
+    fn a_variable_passes_as_a_headers_name() {
+        let (text, passes) = check(&webhook("r", "http_headers: {'${NAME}': {values: [a]}}"), "");
+        assert!(passes, "{text}");
     }
 
     #[test]
