@@ -50,7 +50,8 @@ impl MergedHistory {
         self.muting_events(timeline, silences, &mut add);
         self.delivery_events(alert, &mut add);
 
-        events.sort_by_key(|event| event.at);
+        // An edit of matchers ends one silence and starts another at the same instant.
+        events.sort_by_key(|event| (event.at, !matches!(event.what, What::SilenceEnded(_))));
         events
     }
 

@@ -420,3 +420,14 @@ fn too_many_changes_of_silences_push_no_notification_out_of_the_history() {
     assert_eq!((history.notifications.len(), history.gaps.len(), history.silences.is_cut), (1, 0, true));
     assert!(history.silences.latest().count() < 12_000 && history.silences.at("49999", at(1440)).is_some());
 }
+
+#[test]
+fn a_silence_ends_before_its_replacement_starts() {
+    let silence = |id: &str, from, to| Arc::new(Silence::with_matchers(id, Vec::new(), at(from), at(to), at(from)));
+    let history = history(&[sent("a", 1, "A", 0, None), sent("a", 61, "A", 0, Some(60))], &[]);
+    let silences = [silence("new", 10, 90), silence("old", 5, 10)];
+
+    let events = history.events(Labels::from_pairs([("alertname", "A")]).fingerprint(), &silences);
+    let tied = Vec::from_iter(events.iter().filter(|event| event.at == at(10)).map(|event| &event.what));
+    assert!(matches!(tied[..], [What::SilenceEnded(_), What::Silenced(_)]));
+}

@@ -186,3 +186,24 @@ fn a_node_that_was_down_tells_what_it_has_missed() {
 
     assert_eq!(kinds(&timeline(&mut site, 0..3, "")), ["fired", "notified", "made", "muted", "edited", "ended"]);
 }
+
+fn changes(site: &mut Site) -> Vec<String> {
+    let all = timeline(site, 0..1, "");
+    events(&all).iter().filter_map(|event| Some(event["silence"]["change"].as_str()?.to_owned())).collect()
+}
+
+#[test]
+fn an_edit_of_matchers_ends_one_silence_and_then_makes_the_next() {
+    let mut site = Site::notified(1);
+    let mut id = site.silence("OPS-1", HOUR);
+    for step in 1..=8 {
+        site.until(60 + 30 * step);
+        let mut edited = site.draft("OPS-1", HOUR);
+        edited["id"] = id;
+        edited["matchers"] = json!([{"name": "alertname", "value": format!("Disk|Other{step}"), "isRegex": true}]);
+        id = site.post_silence(&edited);
+    }
+    site.until(400);
+
+    assert_eq!(changes(&mut site).join(" "), format!("made{}", " ended made".repeat(8)));
+}

@@ -68,6 +68,10 @@ impl<'h> Entry<'h> {
         }
     }
 
+    fn ends_a_silence(&self) -> bool {
+        matches!(&self.what, What::Silence(step) if step.ends_at == self.at && step.version.silence.starts_at < self.at)
+    }
+
     pub fn target(&self) -> Option<&'h Target> {
         match self.what {
             What::Notified(Notified { target, .. })
@@ -127,7 +131,8 @@ pub fn all(history: &MergedHistory, from: Time, until: Time) -> Vec<Entry<'_>> {
         entries.add(lost.at, What::Undelivered(lost));
     }
 
-    entries.all.sort_by_key(|entry| entry.at);
+    // An edit of matchers ends one silence and makes another at the same instant.
+    entries.all.sort_by_key(|entry| (entry.at, !entry.ends_a_silence()));
     entries.all
 }
 
