@@ -278,6 +278,22 @@ impl MergedHistory {
         self.notifications.extract_if(.., is_heartbeat).filter(|sent| sent.is_firing).count()
     }
 
+    /// Whether somebody else's newer acknowledgement covered an alert of the acknowledgement `old` when that ended.
+    #[must_use]
+    pub fn was_taken_over(&self, old: &Silence) -> bool {
+        let is_newer = |other: &&Silence| {
+            (old.starts_at..=old.ends_at).contains(&other.starts_at)
+                && old.ends_at < other.ends_at
+                && other.created_by != old.created_by
+                && other.acknowledgement().is_some()
+        };
+        let newer = Vec::from_iter(self.silences.latest().map(|version| &*version.silence).filter(is_newer));
+
+        let is_shared =
+            |labels: &Labels| old.matches_once(labels) && newer.iter().any(|other| other.matches_once(labels));
+        !newer.is_empty() && self.alerts.values().any(|timeline| is_shared(&timeline.labels))
+    }
+
     fn note_gaps(&mut self, nodes: &[NodeAnswer]) {
         let answered = nodes.iter().filter(|node| node.state == Answered::Yes);
         let oldest = answered.filter_map(|node| node.oldest).min().unwrap_or(self.until).min(self.until);

@@ -207,3 +207,21 @@ fn an_edit_of_matchers_ends_one_silence_and_then_makes_the_next() {
 
     assert_eq!(changes(&mut site).join(" "), format!("made{}", " ended made".repeat(8)));
 }
+
+#[test]
+fn a_take_over_is_not_told_as_handing_back() {
+    let mut site = Site::notified(1);
+    let first = site.silence("ACK! mine", 600);
+    site.until(100);
+    let mut draft = site.draft("ACK! mine now", 700);
+    draft["createdBy"] = json!("kofi");
+    let next = site.post_silence(&draft);
+    site.until(101);
+    site.expire(&first);
+    site.until(150);
+    site.expire(&next);
+    site.until(200);
+
+    assert_eq!(changes(&mut site), ["acknowledged", "acknowledged", "taken over", "handed back"]);
+    assert!(why(&mut site, 0).contains("<b>Taken over</b>"));
+}

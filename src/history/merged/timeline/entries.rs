@@ -217,6 +217,7 @@ impl<'h> Entries<'h> {
 
         let end = match silence.acknowledgement() {
             _ if !silence.was_ended() => step("ran out", latest, false),
+            Some(_) if history.was_taken_over(silence) => step("taken over", latest, true),
             Some(_) => step("handed back", latest, true),
             None => step("ended", latest, true),
         };

@@ -182,6 +182,7 @@ fn line(
                 .map(|update| html!(" by <bdi>{}</bdi>", Shown(&update.by)));
             let is_by_hand = by.ends_at <= by.updated_at;
             let what = match by.acknowledgement() {
+                Some(_) if is_by_hand && history.was_taken_over(by) => "Taken over",
                 Some(_) if is_by_hand => "Handed back",
                 Some(_) => "Acknowledgement ended",
                 None => "Silence ended",
