@@ -386,9 +386,10 @@ fn a_storm_folds_into_counted_lines_and_its_cause_keeps_its_own() {
         [
             ("fired", 500, "500 alerts (500 HostDown)"),
             ("fired", 1, "SwitchDown host=h0"),
-            ("notified", 501, "501 notifications to pager (webhook[0]): 501 alerts (500 HostDown, 1 SwitchDown)"),
+            ("notified", 500, "500 notifications to pager (webhook[0]): firing 500 alerts (500 HostDown)"),
+            ("notified", 1, "pager (webhook[0]): firing SwitchDown host=h0"),
             ("fired", 300, checks),
-            ("notified", 300, format!("300 notifications to pager (webhook[0]): {checks}").as_str()),
+            ("notified", 300, format!("300 notifications to pager (webhook[0]): firing {checks}").as_str()),
         ]
     );
     assert!(timeline.gaps.is_empty() && timeline.events.iter().all(|line| line.alerts.len() <= 10));
@@ -430,4 +431,26 @@ fn a_silence_ends_before_its_replacement_starts() {
     let events = history.events(Labels::from_pairs([("alertname", "A")]).fingerprint(), &silences);
     let tied = Vec::from_iter(events.iter().filter(|event| event.at == at(10)).map(|event| &event.what));
     assert!(matches!(tied[..], [What::SilenceEnded(_), What::Silenced(_)]));
+}
+
+#[test]
+fn a_folded_line_says_when_it_ends_and_hides_no_other_status() {
+    let host = |number: usize| {
+        let time = at(2) + TimeDelta::seconds(5 * i64::try_from(number).unwrap());
+        let log = Some(Logged { notifications: 1, at: time });
+        Decision { at: time, last: time, log, ..of_host(2, "HostDown", number) }
+    };
+    let mut decisions = Vec::from_iter((0..7).map(host));
+    decisions[6].alerts[0].status = Status::Resolved;
+    decisions[6].alerts[0].ends_at = Some(at(2));
+
+    let timeline = timeline_of(&decisions, 100);
+    let notified = timeline.events.iter().filter(|line| line.kind == timeline::Kind::Notified);
+    assert_eq!(
+        Vec::from_iter(notified.map(|line| line.text.as_str())),
+        [
+            "6 notifications to pager (webhook[0]): firing 6 alerts (6 HostDown); up to 00:02:25",
+            "pager (webhook[0]): resolved HostDown host=h6"
+        ]
+    );
 }

@@ -268,7 +268,7 @@ fn newest_lines(entries: &[Entry<'_>], wording: &Wording<'_>, lines_max: usize) 
 fn folded<'e, 'h>(entries: &'e [Entry<'h>], wording: &Wording<'_>) -> Vec<Vec<&'e Entry<'h>>> {
     let mut kinds: BTreeMap<Kind, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
     for (index, entry) in entries.iter().enumerate() {
-        kinds.entry(entry.kind()).or_default().entry(wording.topic(entry)).or_default().push(index);
+        kinds.entry(entry.kind()).or_default().entry(wording.likeness(entry)).or_default().push(index);
     }
 
     let mut lines: Vec<Vec<usize>> = Vec::new();

@@ -44,9 +44,23 @@ impl<'h> Wording<'h> {
         Wording { history, zone, names: Distinguisher::among(&labels) }
     }
 
-    /// Returns what makes entries of one kind alike: the `alertname`, the destination, the cause of a mute, or what was
-    /// done to a silence.
-    pub fn topic(&self, entry: &Entry<'_>) -> String {
+    /// Returns what makes entries of one kind alike: their topic and, for messages, the names of the alerts and which of
+    /// them fire.
+    pub fn likeness(&self, entry: &Entry<'_>) -> String {
+        let names = |alerts: &[Fingerprint]| {
+            BTreeSet::from_iter(alerts.iter().filter_map(|alert| self.labels(*alert)?.get("alertname")))
+        };
+        let topic = self.topic(entry);
+
+        match &entry.what {
+            What::Notified(sent) => format!("{topic} {:?} {:?}", names(&sent.firing), names(&sent.resolved)),
+            What::Failed(_) | What::Undelivered(_) => format!("{topic} {:?}", names(&entry.alerts())),
+            _ => topic,
+        }
+    }
+
+    /// Returns the `alertname`, the destination, the cause of a mute, or what was done to a silence.
+    fn topic(&self, entry: &Entry<'_>) -> String {
         match &entry.what {
             What::AlreadyFiring(alert, _) | What::Fired(alert) | What::Resolved(alert, _) => {
                 self.labels(*alert).map(alertname).unwrap_or_default()
@@ -69,11 +83,17 @@ impl<'h> Wording<'h> {
             _ => Some(entry.target()?.receiver.to_string()),
         };
 
+        let mut text = self.text(first, entries, &self.alerts(&alerts));
+        let last = entries.last()?.at;
+        if last.timestamp() > first.at.timestamp() {
+            text += &format!("; up to {}", self.zone.wall_clock(last).format("%H:%M:%S"));
+        }
+
         Some(Line {
             at: first.at,
             kind: first.kind(),
             count: entries.len(),
-            text: self.text(first, entries, &self.alerts(&alerts)),
+            text,
             alerts: listed
                 .map(|(labels, id)| Listed { fingerprint: id.to_string(), labels: Labels::clone(labels) })
                 .collect(),
@@ -102,7 +122,10 @@ impl<'h> Wording<'h> {
             }
             What::AlreadyFiring(..) | What::Fired(_) | What::Resolved(..) => alerts.to_owned(),
             What::Notified(sent) if count == 1 => format!("{}: {}", topic(), self.notification(sent)),
-            What::Notified(_) => format!("{count} notifications to {}: {alerts}", topic()),
+            What::Notified(_) => {
+                let all = Vec::from_iter(entries.iter().filter_map(|entry| entry.sent()));
+                format!("{count} notifications to {}: {}", topic(), self.statuses(&all).join("; "))
+            }
             What::Failed(failure) if count == 1 && failure.attempts > 1 => {
                 let last = time(self.zone, failure.last);
                 format!("{}: {alerts}; {} attempts up to {last}: {}", topic(), failure.attempts, error(&failure.error))
@@ -118,15 +141,26 @@ impl<'h> Wording<'h> {
         }
     }
 
-    fn notification(&self, sent: &Notified) -> String {
+    /// Names the firing and the resolved alerts of `all` notifications.
+    fn statuses(&self, all: &[&Notified]) -> Vec<String> {
+        let (mut firing, mut resolved) = (Vec::new(), Vec::new());
+        for sent in all {
+            firing.extend(sent.firing.iter().copied().filter(|alert| !sent.has_cut(*alert)));
+            resolved.extend(sent.resolved.iter().copied().filter(|alert| !sent.has_cut(*alert)));
+        }
+
         let mut parts = Vec::new();
-        for (status, alerts) in [("firing", &sent.firing), ("resolved", &sent.resolved)] {
-            let alerts = self.sorted(alerts.iter().copied().filter(|alert| !sent.has_cut(*alert)));
+        for (status, alerts) in [("firing", firing), ("resolved", resolved)] {
+            let alerts = self.sorted(alerts.into_iter());
             if !alerts.is_empty() {
                 parts.push(format!("{status} {}", self.alerts(&alerts)));
             }
         }
+        parts
+    }
 
+    fn notification(&self, sent: &Notified) -> String {
+        let mut parts = self.statuses(&[sent]);
         if !sent.cut.is_empty() {
             parts.push(format!("cut from the message: {}", self.alerts(&self.sorted(sent.cut.iter().copied()))));
         }
