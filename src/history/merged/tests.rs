@@ -454,3 +454,12 @@ fn a_folded_line_says_when_it_ends_and_hides_no_other_status() {
         ]
     );
 }
+
+#[test]
+fn a_timeline_from_before_the_record_names_no_time_for_its_beginning() {
+    let options = timeline::TimelineOptions { zone: Tz::UTC, has_heartbeats: false, lines_max: 10, is_shadow: false };
+    let nodes = [NodeAnswer { node: "a".into(), state: Answered::Yes, oldest: Some(at(2000)), newest: None }];
+
+    let timeline = timeline::Timeline::of(history(&[], &nodes), at(0), at(1425), &options);
+    assert_eq!(timeline.gaps, ["The record begins only after this period."]);
+}

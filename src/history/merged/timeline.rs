@@ -178,7 +178,12 @@ impl Timeline {
         let (events, left_out) = newest_lines(&entries, &wording, options.lines_max);
 
         let begins = wording::time(options.zone, history.from);
-        let mut gaps = Vec::from_iter(history.gaps.iter().map(|gap| gap.text(&begins)));
+        let text = |gap: &Gap| match gap {
+            // The history begins no later than it ends, so its start may not be that of the record.
+            Gap::Short if history.from > until => "The record begins only after this period.".to_owned(),
+            _ => gap.text(&begins),
+        };
+        let mut gaps = Vec::from_iter(history.gaps.iter().map(text));
         // Each node lists itself first.
         gaps.sort_unstable();
         if history.silences.is_cut {
