@@ -102,6 +102,17 @@ fn a_wrong_flag_is_named() {
     assert!(timeline(&server.address, &[]).1.ends_with("\nNothing is recorded.\n"));
 }
 
+#[test]
+fn a_time_without_an_offset_is_read_in_the_time_zone() {
+    let dir = dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    let server = Server::start(dir.path(), &[]);
+
+    for (until, shown) in [("2020-01-05T21:00:00", "21:00:00"), ("2020-01-05T21:00:00Z", "22:00:00")] {
+        let (_, text, error) = timeline(&server.address, &["--time-zone=Europe/Berlin", "--until", until]);
+        assert!(text.contains(&format!(" to 2020-01-05 {shown} (Europe/Berlin)")), "{text}{error}");
+    }
+}
+
 pub fn json_of(node: &Node) -> Value {
     serde_json::from_str(&timeline(&node.web, &["-o", "json"]).1).unwrap()
 }

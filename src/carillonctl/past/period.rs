@@ -6,7 +6,7 @@ use crate::{
         time_zones::Tz,
     },
     carillonctl::{error::CtlError, server::QueryParam},
-    go::text::{parse_prometheus_duration, parse_time},
+    go::text::{format_api_time, parse_prometheus_duration, parse_time},
     history::merged::report::ReportOptions,
 };
 
@@ -45,18 +45,36 @@ pub fn zone(given: Option<&String>) -> String {
     given.cloned().unwrap_or_else(|| Tz::named_like_local().unwrap_or(Tz::UTC).name().to_owned())
 }
 
-/// Returns the query parameters for `--since` and `--until`. The texts are only validated here, and the server
-/// interprets them by its own clock.
-pub fn bounds(since: Option<&String>, until: Option<&String>, now: Time) -> Result<Vec<QueryParam>, CtlError> {
-    let given = [("since", since), ("until", until)].into_iter().filter_map(|(flag, text)| Some((flag, text?)));
-    given.map(|(flag, text)| moment(flag, text, now).map(|_| (flag, text.clone()))).collect()
+/// Returns the query parameters for `--since` and `--until`. A duration is only validated here, and the server
+/// interprets it by its own clock.
+pub fn bounds(
+    since: Option<&String>,
+    until: Option<&String>,
+    now: Time,
+    zone: Tz,
+) -> Result<Vec<QueryParam>, CtlError> {
+    let mut bounds = Vec::new();
+    for (flag, text) in [("since", since), ("until", until)] {
+        let Some(text) = text else { continue };
+        moment(flag, text, now, zone)?;
+        bounds.push((flag, local_time(text, zone).map_or_else(|| text.clone(), format_api_time)));
+    }
+    Ok(bounds)
 }
 
-/// Parses `text`, the value of `flag`, as a time or as a duration before `now`.
-pub fn moment(flag: &str, text: &str, now: Time) -> Result<Time, CtlError> {
+/// Parses `text`, the value of `flag`, as a time or as a duration before `now`. A time without an offset is in `zone`.
+pub fn moment(flag: &str, text: &str, now: Time, zone: Tz) -> Result<Time, CtlError> {
     let ago = parse_prometheus_duration(text).ok().and_then(|ago| now.checked_sub_signed(delta(ago)));
     let wrong = || {
         CtlError::Text(format!("--{flag}: {text:?} is neither a duration like 7d nor a time like 2026-01-02T03:04:05Z"))
     };
-    ago.or_else(|| parse_time(text).ok()).ok_or_else(wrong)
+    ago.or_else(|| local_time(text, zone)).or_else(|| parse_time(text).ok()).ok_or_else(wrong)
+}
+
+/// Reads `text` in `zone` if it is a time without an offset.
+fn local_time(text: &str, zone: Tz) -> Option<Time> {
+    if text.get("2026-01-02".len()..)?.contains(['Z', '+', '-']) {
+        return None;
+    }
+    Some(zone.moments(parse_time(text).ok()?.naive_utc())?.0)
 }

@@ -50,14 +50,14 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
 
     if args.shift {
         if let Some(text) = &period.since {
-            let from = options.zone.wall_clock(moment("since", text, now)?);
+            let from = options.zone.wall_clock(moment("since", text, now, options.zone)?);
             query.push(("from", from.format("%Y-%m-%dT%H:%M:%S").to_string()));
         }
         query.push(("format", "shift".to_owned()));
         return Ok(write!(out, "{}", server.fetch_text("/report", &query).await?)?);
     }
 
-    query.extend(bounds(period.since.as_ref(), period.until.as_ref(), now)?);
+    query.extend(bounds(period.since.as_ref(), period.until.as_ref(), now, options.zone)?);
     let text = server.fetch_text("/api/v2/carillon/report", &query).await?;
     let report = serde_json::from_str(&text)
         .map_err(|error| CtlError::Text(format!("the server's report cannot be read: {error}")))?;

@@ -36,13 +36,14 @@ pub struct TimelineArgs {
 /// A flag is invalid, or the server does not return a timeline.
 pub async fn run(args: &TimelineArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let zone = zone(args.zone.as_ref());
-    ReportOptions::read(None, None, Some(&zone)).map_err(|(_, why)| CtlError::Text(format!("--time-zone: {why}")))?;
+    let read = ReportOptions::read(None, None, Some(&zone));
+    let tz = read.map_err(|(_, why)| CtlError::Text(format!("--time-zone: {why}")))?.zone;
     let format = if context.globals.output == Output::Json { "json" } else { "text" };
 
     let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
     let mut query: Vec<QueryParam> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
-    query.extend(bounds(args.since.as_ref(), args.until.as_ref(), context.clock.now())?);
+    query.extend(bounds(args.since.as_ref(), args.until.as_ref(), context.clock.now(), tz)?);
     query.extend([("tz", zone), ("heartbeats", args.heartbeats.to_string()), ("format", format.to_owned())]);
 
     let server = context.server().await?;

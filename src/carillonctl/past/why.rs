@@ -81,11 +81,11 @@ struct Event {
 pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let server = context.server().await?;
     let zone = zone(args.zone.as_ref());
-    if zone.parse::<crate::base::time_zones::Tz>().is_err() {
+    let Ok(tz) = zone.parse::<crate::base::time_zones::Tz>() else {
         return Err(CtlError::Text(format!("--time-zone: {zone:?} is no name like Europe/Berlin")));
-    }
+    };
 
-    let since = args.since.as_ref().map(|text| moment("since", text, context.clock.now())).transpose()?;
+    let since = args.since.as_ref().map(|text| moment("since", text, context.clock.now(), tz)).transpose()?;
     let period = since.map(|since| ("since", format_api_time(since)));
     let query: Vec<QueryParam> =
         [("format", "json".to_owned()), ("tz", zone)].into_iter().chain(period.clone()).collect();

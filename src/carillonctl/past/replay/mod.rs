@@ -184,8 +184,9 @@ fn what_was_read(args: &ReplayArgs, firings: usize, alerts: usize) -> String {
 }
 
 fn period(args: &PeriodArgs, now: Time) -> Result<(Time, Time), CtlError> {
-    let until = args.until.as_ref().map_or(Ok(now), |text| moment("until", text, now))?.min(now);
-    let from = args.since.as_ref().map_or(Ok(until - TimeDelta::days(7)), |text| moment("since", text, now))?;
+    let zone = args.options()?.zone;
+    let until = args.until.as_ref().map_or(Ok(now), |text| moment("until", text, now, zone))?.min(now);
+    let from = args.since.as_ref().map_or(Ok(until - TimeDelta::days(7)), |text| moment("since", text, now, zone))?;
 
     if from >= until || until - from > PERIOD_MAX || from.timestamp() < 2 * 86_400 {
         return Err(CtlError::Text(format!(
