@@ -78,6 +78,9 @@ fn the_text_has_a_line_for_each_event_with_the_login_and_outlives_a_restart() {
         assert!(text.contains(words), "no {words:?} in {text}");
     }
 
+    let braced = timeline(&address, &[r#"{alertname="Loud", dc="fra"}"#]).1;
+    assert!(braced.contains("  fired     Loud") && !braced.contains("Hushed"), "{braced}");
+
     assert_eq!(server.stop(), Some(0));
     let server = Server::start(dir.path(), &[]);
     assert_eq!(events(&server.address), Some(text));
