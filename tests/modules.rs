@@ -72,8 +72,8 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration",
-        "note explain heartbeats pagers lint loading own_functions template_check check_config config_show join \
-         migrate routes template",
+        "note explain heartbeats pagers lint loading own_functions template_check payload_quotes unusable \
+         check_config config_show join migrate routes template",
     ),
     ("carillonctl/configuration/join", "part"),
     (
@@ -85,7 +85,7 @@ const ORDERS: &[(&str, &str)] = &[
         "carillonctl/rehearsing/diff",
         "space expressions explanations inhibitions hours pagers compare derived fallbacks sides",
     ),
-    ("carillonctl/rehearsing/test", "file timeline results junit judge"),
+    ("carillonctl/rehearsing/test", "file timeline results junit narrow judge"),
     ("carillonctl/past", "period near_matches why timeline report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
     ("carillonctl/alert", "overview muted"),
