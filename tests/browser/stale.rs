@@ -44,6 +44,8 @@ fn the_cluster_page_follows_the_nodes_and_says_when_its_own_is_gone() {
 
     assert!(cluster.nodes[0].post_alerts(&json!([firing("A", "1", "warning", 30)])));
     window.reload();
+    // A new tab of a reused browser has the focus only after a click.
+    window.click_on("h1");
     window.run("arguments[0].focus()", &[window.see("#gk").argument()]);
     window.see_text("section:has(#gk)", "no integration");
     window.run("document.querySelector('section:has(#gk) > :last-child').replaceChildren('outdated')", &[]);
