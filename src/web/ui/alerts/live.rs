@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use askama::Template;
-use http::{Response, StatusCode};
+use http::StatusCode;
 use xxhash_rust::xxh64::xxh64;
 
 use super::{heartbeats, overview::Overview};
@@ -20,7 +20,7 @@ use crate::{
     base::clock::Time,
     pipeline::dispatch::Dispatcher,
     web::{
-        api::{Answer, Body},
+        api::Answer,
         ui::{
             context::Context,
             html::{self, Html},
@@ -34,7 +34,7 @@ use crate::{
                 writer::RowWriter,
             },
             request::PageRequest,
-            response::{add_page_headers, html_answer, plain, render},
+            response::{html_answer, plain, render},
         },
     },
 };
@@ -111,10 +111,7 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Opt
     let text = update.to_string();
     let version = format!("{:016x}", xxh64(text.as_bytes(), 0));
     if request.query.text("have") == Some(&version) {
-        let mut answer = Response::new(Body::empty());
-        *answer.status_mut() = StatusCode::NO_CONTENT;
-        add_page_headers(answer.headers_mut());
-        return answer;
+        return html_answer(StatusCode::NO_CONTENT, String::new());
     }
 
     html_answer(StatusCode::OK, format!("<div data-version=\"{version}\">{text}</div>"))
@@ -134,7 +131,7 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Pag
     let shown: Vec<_> = all.iter().filter(|group| ids.contains(&group.id)).cloned().collect();
 
     let page = GroupPage::of(query, all);
-    let head_chooser = LabelChooser::among_groups(page.iter().filter(|group| ids.contains(&group.id)));
+    let head_chooser = LabelChooser::among_groups(shown.iter());
     let groups = parameters().filter_map(|text| group(writer, text, &shown, &head_chooser)).collect();
 
     let mut listed = Vec::new();
@@ -167,7 +164,8 @@ fn group<'r>(
     let turnover = content.turnover(&group.members, &others, ids.len());
 
     // The head stands for alerts without a row only if it did so before, and even then a row leads it.
-    let beyond = if matches!(content, Content::Counted(_)) { others.as_slice() } else { &[] };
+    let is_long = content.size > ids.len();
+    let beyond = if is_long { others.as_slice() } else { &[] };
     group.members.clone_from(&rows);
     group.sort();
     group.members.extend(beyond);
@@ -175,11 +173,11 @@ fn group<'r>(
         return Some((parameter, None, turnover));
     }
 
-    let mut view = writer.head(&group, content, head_chooser);
-    if content != Content::One && !ids.is_empty() {
+    let mut view = writer.head(&group, content, ids.len(), head_chooser);
+    if !content.is_one && !ids.is_empty() {
         view.is_open = true;
         view.rows = writer.rows(&rows, &chooser(&stored(writer, &ids)).hiding(group.labels.names()));
-        view.more = (content != Content::Rows).then(|| writer.link_to_table(&group, beyond.len()));
+        view.more = is_long.then(|| writer.link_to_table(&group, beyond.len()));
     }
     Some((parameter, Some(view), turnover))
 }

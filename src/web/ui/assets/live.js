@@ -185,12 +185,6 @@ function expectPart(page, selector) {
 
 const currentPage = async () => expectPart(await fragment(location.href), '#results');
 
-function putResults(part, page) {
-  if ($(part).textContent === $(part, page).textContent) return;
-  putContent($(part), $(part, page));
-  $$('[data-copy][hidden]').forEach(setUpCopy);
-}
-
 const hasRows = page => !!$(ROW, page);
 /** Whether the page says that nothing fires. */
 const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]', page);
@@ -202,7 +196,9 @@ const isCalm = page => !hasRows(page) || !!$('#notes .verdict, #notes[data-calm]
 async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
-  notingChanges(() => putResults(staysSuppressed ? '#notes' : '#results', page));
+  const part = staysSuppressed ? '#notes' : '#results';
+  if ($(part).textContent !== $(part, page).textContent) notingChanges(() => putContent($(part), $(part, page)));
+  $$('[data-copy][hidden]').forEach(setUpCopy);
   $('#notes').toggleAttribute('data-calm', !!$('#notes[data-calm]', page));
   if (staysSuppressed) return false;
 

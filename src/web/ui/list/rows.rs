@@ -10,7 +10,7 @@ use askama::Template;
 
 use super::{
     actions,
-    content::{Census, Content},
+    content::Content,
     deliveries,
     folding::Folding,
     grouping::{Counts, ListGroup, Member, ROWS_MAX},
@@ -167,16 +167,15 @@ impl RowWriter<'_> {
     /// labels.
     pub fn group(&self, group: &ListGroup<'_>, open: bool, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
         match group.members.len() {
-            1 => GroupView { is_open: open, ..self.head(group, Content::One, head_chooser) },
+            1 => GroupView { is_open: open, ..self.head(group, Content::of(&group.members, true), 1, head_chooser) },
             _ if open => self.open_group(group, few, head_chooser),
-            _ => self.head(group, Content::Counted(Census::of(&group.members)), head_chooser),
+            _ => self.head(group, Content::of(&group.members, false), 0, head_chooser),
         }
     }
 
     /// Builds a group with a head and rows, even if it has only one alert.
     pub fn open_group(&self, group: &ListGroup<'_>, few: usize, head_chooser: &LabelChooser<'_>) -> GroupView {
         let beyond = group.members.len().saturating_sub(ROWS_MAX);
-        let content = if beyond == 0 { Content::Rows } else { Content::Counted(Census::of(&group.members)) };
         let folding = Folding::of(self.query, group, few);
         let chooser = LabelChooser::of(group);
 
@@ -187,26 +186,27 @@ impl RowWriter<'_> {
             rest_names: counted_names(&folding.rest),
             folded: self.rows(&folding.suppressed, &chooser),
             more: (beyond > 0).then(|| self.link_to_table(group, beyond)),
-            ..self.head(group, content, head_chooser)
+            ..self.head(group, Content::of(&group.members, false), group.members.len() - beyond, head_chooser)
         }
     }
 
     /// Builds a closed group, whose head and buttons stand for the members of `group`. The first of them leads.
-    pub fn head(&self, group: &ListGroup<'_>, content: Content, head_chooser: &LabelChooser<'_>) -> GroupView {
+    /// `rows` of the alerts in `content` have a row.
+    pub fn head(&self, group: &ListGroup<'_>, content: Content, rows: usize, chooser: &LabelChooser<'_>) -> GroupView {
         let id = group.id.to_string();
         let first = group.members.first();
 
         let (line, only) = match first {
-            Some(only) if content == Content::One => {
-                let row = self.row(only.alert, only.group, only.state(), head_chooser);
-                (self.line_of_one(group, *only, head_chooser), Some(row))
+            Some(only) if content.is_one => {
+                let row = self.row(only.alert, only.group, only.state(), chooser);
+                (self.line_of_one(group, *only, chooser), Some(row))
             }
-            Some(first) => (self.head_line(group, *first, head_chooser), None),
+            Some(first) => (self.head_line(group, *first, chooser), None),
             None => (Line::default(), None),
         };
         let actions = match &only {
             Some(row) => row.actions.clone(),
-            None => actions::of_group(self, group, content == Content::Rows),
+            None => actions::of_group(self, group, rows == content.size),
         };
 
         let here = self.query.after.iter().fold(self.query.here(self.request), |to, key| to.with("after", &key.text()));
