@@ -1,4 +1,4 @@
-//! The flags, commands, API fields and metrics of the releases since 0.8.0 still exist (docs/upgrade.md).
+//! The flags, commands, API fields and metrics of the releases since 0.9.0 still exist (docs/upgrade.md).
 //!
 //! `tests/stored/interfaces` has a file for each release, with one item a line. A release's file never changes.
 
@@ -9,14 +9,6 @@ use serde_json::{Value, json};
 use crate::support::{cluster::LocalCluster, hook::Hook, wait_for};
 
 const RECORDINGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored/interfaces");
-
-/// The released items that are gone. docs/upgrade.md names the successor of each.
-const REMOVED: [&str; 4] = [
-    "GET /api/v2/carillon/decisions?outcome=told $.decisions[].outcome string",
-    "GET /api/v2/carillon/decisions?outcome=told $.decisions[].reason string",
-    "metric alertmanager_alert_posts_forbidden_total counter",
-    "metric alertmanager_cluster_clock_correction_milliseconds gauge",
-];
 
 type Interface = BTreeSet<String>;
 
@@ -128,8 +120,7 @@ fn nothing_that_was_released_is_gone() {
     for file in fs::read_dir(RECORDINGS).unwrap() {
         let path = file.unwrap().path();
         let released = fs::read_to_string(&path).unwrap();
-        let is_gone = |item: &&str| !current.contains(*item) && !REMOVED.contains(item);
-        let gone: Vec<&str> = released.lines().filter(is_gone).collect();
+        let gone: Vec<&str> = released.lines().filter(|item| !current.contains(*item)).collect();
         assert!(gone.is_empty(), "removed or changed since {}:\n{}", path.display(), gone.join("\n"));
         checked += released.lines().count();
     }

@@ -13,8 +13,8 @@ use super::{
 use crate::carillonctl::{error::ServerError, server::Server, terminal};
 
 /// How long to silence the test alerts that remain after a drill. When the silence ends, Carillon sends any "resolved"
-/// notifications that are still pending. So the silence must last until Carillon has dropped them, which version 0.6.0
-/// does after five days.
+/// notifications that are still pending. So the silence must last until Carillon has dropped them, which can take
+/// five days.
 const SILENCE_LENGTH: Duration = Duration::from_hours(6 * 24);
 /// How long each node gets to create the silence for the test alerts that remain after a drill. It is short because the
 /// user is waiting.

@@ -168,11 +168,8 @@ impl FromStr for Outcome {
 
     fn from_str(text: &str) -> Result<Self, UnknownOutcome> {
         let found = match text {
-            // Nodes of 0.8.0 ask their peers with these words.
+            // Scripts ask the API with this word.
             "told" => Some(Outcome::Notified),
-            "noted" => Some(Outcome::LoggedOnly),
-            "quiet" => Some(Outcome::Muted),
-            "left" => Some(Outcome::Deferred),
             _ => Outcome::ALL.into_iter().find(|outcome| outcome.as_str() == text),
         };
         found.ok_or_else(|| UnknownOutcome(text.to_owned()))

@@ -117,11 +117,11 @@ fn sent(name: &str) -> Decision {
 }
 
 #[test]
-fn an_outcome_is_parsed_from_its_name_and_from_the_word_that_a_peer_of_0_8_0_sends() {
-    let sent = ["told", "noted", "failed", "quiet", "left", "not_due", "stopped"];
-    for (outcome, word) in Outcome::ALL.into_iter().zip(sent) {
-        assert_eq!((outcome.as_str().parse(), word.parse()), (Ok(outcome), Ok(outcome)));
+fn an_outcome_is_parsed_from_its_name() {
+    for outcome in Outcome::ALL {
+        assert_eq!(outcome.as_str().parse(), Ok(outcome));
     }
+    assert_eq!("told".parse(), Ok(Outcome::Notified));
 }
 
 /// Returns a line for each decision of `page`: its outcome, its `alertname`, and its count if it was repeated.

@@ -99,8 +99,8 @@ impl ConfigHashes {
         self.destinations.load().as_ref().and_then(|hash| hash(labels))
     }
 
-    /// Returns the hash of the configuration file's bytes. It is still sent, because a node of 0.8.0 takes a missing
-    /// one for an equal configuration.
+    /// Returns the hash of the configuration file's bytes. A peer of 0.9.0 needs it, because it takes a missing one for
+    /// an equal configuration.
     pub fn text(&self) -> u64 {
         self.text.load(Ordering::Relaxed)
     }
@@ -147,9 +147,8 @@ impl Replica {
             return Ok(Merged::Unchanged);
         }
 
-        // Older releases do not say which configuration they have.
-        let has_same_config = [0, self.config_hash.text()].contains(&origin.text_hash)
-            || origin.content_hash == self.config_hash.content();
+        let has_same_config =
+            origin.text_hash == self.config_hash.text() || origin.content_hash == self.config_hash.content();
         let has_ended_before = |own: &Alert| own.explicit && !alert.explicit && own.firing_number < alert.firing_number;
         // A group that has yet to notify the end must learn of the next firing, or its "resolved" would be false.
         let is_new = || own.as_ref().is_none_or(|own| has_ended_before(&own.alert()) && !is_in_group(own));
@@ -164,7 +163,7 @@ impl Replica {
     }
 
     /// Whether this node would send `alert` to somebody else than the peer that `origin` describes. If either hash is
-    /// unknown, as with an unreadable file or an older release, the nodes count as equal, so that no alert is lost.
+    /// unknown, as with an unreadable file, the nodes count as equal, so that no alert is lost.
     fn has_other_destination(&self, alert: &Alert, origin: Origin) -> bool {
         let Some(theirs) = origin.destination_hash else { return false };
         self.config_hash.destination(&alert.labels).is_some_and(|own| own != theirs)

@@ -64,11 +64,10 @@ struct AlertMessage {
     destination_hash: Option<u64>,
 }
 
-/// The fields of a replicated alert that describe the node that sent it, such as the hash of its configuration. Older
-/// releases leave out some or all of them.
+/// The fields of a replicated alert that describe the node that sent it, such as the hash of its configuration.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Origin {
-    /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]). 0 if the node did not send one.
+    /// The hash of the sending node's configuration file (see [`super::ConfigHashes`]).
     pub text_hash: u64,
     pub content_hash: u64,
     /// Whether the sending node has only loaded the alert from its disk, and has had no confirmation that it is still

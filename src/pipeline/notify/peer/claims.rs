@@ -221,10 +221,7 @@ impl Claims {
             return None;
         }
 
-        // Only a withdrawn question keeps its start time. That tells older Carillon versions that no request followed
-        // the question.
-        let started = if own.phase == ClaimPhase::Asking { own.started } else { now };
-        let released = OwnClaim { phase: ClaimPhase::None, failing: None, started, ..own };
+        let released = OwnClaim { phase: ClaimPhase::None, failing: None, started: now, ..own };
         Some(self.next_claim(key, &released, now))
     }
 
@@ -474,8 +471,7 @@ impl Claims {
     /// forwarded. `me` is this node's name. It equals `holder` if this node made the attempt before it restarted.
     pub fn receive_relayed(&mut self, holder: &Name, me: &Name, claim: &Claim, age: Duration, now: Instant) {
         if Orphans::is_orphan(claim) {
-            // Older Carillon versions also relay questions as orphans, although no request may have followed them.
-            if claim.phase != ClaimPhase::Sending || self.is_full_for(claim.key) {
+            if self.is_full_for(claim.key) {
                 return;
             }
             let started = now.checked_sub(span(claim.age)).unwrap_or(now);

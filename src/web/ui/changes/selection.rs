@@ -59,7 +59,7 @@ pub fn exact_lines(snapshot: &Snapshot, selected: &[&ShownAlert]) -> Option<Line
     }
 
     let only_names = alternatives(true, LABEL_NAMES, &Vec::from_iter([""].into_iter().chain(values.keys().copied())));
-    // Alertmanagers and earlier releases in the cluster ignore the line `only_names`. For them, also require the
+    // Alertmanagers in the cluster ignore the line `only_names`. For them, also require the
     // absence of the further labels that similar alerts have now.
     let similar =
         snapshot.alerts.iter().filter(|alert| values.iter().all(|(name, values)| values.contains(value(alert, name))));
@@ -178,8 +178,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
         && is_narrower
         && !mixes_values(selected)
     {
-        // Links of earlier releases call this scope `service`.
-        choices.push(("service", format!("{subject} {dropped}"), Some(anywhere)));
+        choices.push(("anywhere", format!("{subject} {dropped}"), Some(anywhere)));
     }
     choices.extend(named.map(|(text, lines)| ("name", text, Some(lines))));
 

@@ -30,7 +30,7 @@ async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
     let replica = pod("api", "api-2");
     let database = pod("db", "db-1");
 
-    for (scope, silenced) in [("", [true, false, false]), ("service", [true, true, false]), ("name", [true; 3])] {
+    for (scope, silenced) in [("", [true, false, false]), ("anywhere", [true, true, false]), ("name", [true; 3])] {
         let browser = Browser::new();
         browser.post_labels(&[&selected, &[("alertname", "Other")]]).await;
         let path = format!("{}&scope={scope}", editor_path("from", &[&selected]));
