@@ -222,3 +222,50 @@ impl<'a> Block<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::go::yaml::decode::Blocks;
+
+    /// The keys whose files only prove who sends, so that nodes with different ones still notify the same people.
+    const CREDENTIALS: [&str; 21] = [
+        "authorization.credentials_file",
+        "basic_auth.password_file",
+        "basic_auth.username_file",
+        "dingtalk_configs.secret_file",
+        "email_configs.auth_password_file",
+        "email_configs.auth_secret_file",
+        "feishu_configs.secret_file",
+        "http_config.bearer_token_file",
+        "incidentio_configs.alert_source_token_file",
+        "matrix_configs.access_token_file",
+        "oauth2.client_certificate_key_file",
+        "oauth2.client_secret_file",
+        "pushover_configs.token_file",
+        "rocketchat_configs.token_file",
+        "rocketchat_configs.token_id_file",
+        "slack_configs.app_token_file",
+        "telegram_configs.bot_token_file",
+        "tls_config.ca_file",
+        "tls_config.cert_file",
+        "tls_config.key_file",
+        "wechat_configs.api_secret_file",
+    ];
+
+    #[test]
+    fn each_file_of_a_receiver_is_a_destination_or_listed_as_a_credential() {
+        let mut blocks = Blocks::new();
+        File::describe(&mut blocks);
+        // Its keys count where a receiver inherits them.
+        blocks.remove("global");
+
+        let mut others = Vec::new();
+        for (block, keys) in &blocks {
+            let files = keys.iter().map(|(key, ..)| key).filter(|key| key.ends_with("_file"));
+            others.extend(files.filter(|key| !is_destination(key)).map(|key| format!("{block}.{key}")));
+        }
+        others.sort();
+        assert_eq!(others, CREDENTIALS, "if the file says who is notified, add its key to `is_destination`");
+    }
+}
