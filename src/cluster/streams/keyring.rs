@@ -30,6 +30,8 @@ pub enum KeyError {
     None,
     #[error("there are more than two secrets in the file: the first seals, the second is only accepted")]
     TooMany,
+    #[error("a line ends in a carriage return alone: save the file with Unix or Windows line ends")]
+    CarriageReturn,
 }
 
 impl fmt::Debug for SecretKey {
@@ -56,8 +58,13 @@ impl SecretKey {
     /// skipped.
     ///
     /// # Errors
-    /// Fails if there is no secret, if there are more than two, or if one is too short.
+    /// Fails if there is no secret, if there are more than two, if one is too short, or if the lines are unclear.
     pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
+        // To split there would give another key than a peer of 0.9.0 derives from the same file.
+        if text.lines().any(|line| line.trim().contains('\r')) {
+            return Err(KeyError::CarriageReturn);
+        }
+
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let key = |line: &str| {
             if line.eq_ignore_ascii_case("none") { Ok(SecretKey(None)) } else { Self::new(line.as_bytes()) }
@@ -220,6 +227,8 @@ mod tests {
         assert_eq!(SecretKey::parse("# new\n0123456789abcdef\n\nfedcba9876543210\n").unwrap().len(), 2);
         assert_eq!(SecretKey::parse("short").unwrap_err(), KeyError::TooShort);
         assert_eq!(SecretKey::parse("\n").unwrap_err(), KeyError::None);
+        assert_eq!(SecretKey::parse("0123456789abcdef\r").unwrap().len(), 1);
+        assert_eq!(SecretKey::parse("0123456789abcdef\rnone\r").unwrap_err(), KeyError::CarriageReturn);
     }
 
     #[test]

@@ -81,8 +81,17 @@ impl ClusterTls {
     /// Fails if a file cannot be read or is invalid. The message names the file or the section.
     pub fn load(path: &Path) -> Result<Self, TlsFileError> {
         let bytes = files::read_config(path).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
-        let file: TlsFile = crate::go::yaml::from_str(&encoding::any_text(&bytes))
-            .map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
+
+        // An invalid byte is harmless in a comment, but in a path it is the cause of "No such file".
+        Self::from_text(&encoding::any_text(&bytes), path).map_err(|error| match encoding::text_of(&bytes) {
+            Ok(_) => error,
+            Err(cause) => TlsFileError(format!("{}; {} is {cause}", error.0, path.display())),
+        })
+    }
+
+    fn from_text(text: &str, path: &Path) -> Result<Self, TlsFileError> {
+        let file: TlsFile =
+            crate::go::yaml::from_str(text).map_err(|error| TlsFileError(format!("{}: {error}", path.display())))?;
 
         let missing = |section: &str| TlsFileError(format!("missing '{section}' entry in the TLS configuration"));
         let server = file.tls_server_config.ok_or_else(|| missing("tls_server_config"))?;

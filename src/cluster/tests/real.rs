@@ -166,4 +166,8 @@ fn an_invalid_tls_file_gets_a_clear_error() {
         let error = ClusterTls::load(&path).unwrap_err().to_string();
         assert!(error.contains(message), "{error}");
     }
+
+    std::fs::write(&path, b"tls_client_config: {}\ntls_server_config: {cert_file: b\xfcro.pem, key_file: b}").unwrap();
+    let error = ClusterTls::load(&path).unwrap_err().to_string();
+    assert!(error.ends_with("tls.yml is not valid UTF-8 in line 2"), "{error}");
 }

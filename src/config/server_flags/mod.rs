@@ -278,7 +278,7 @@ pub(crate) fn expand_files(args: impl IntoIterator<Item = String>) -> Result<Vec
             Some(path) if !literal => {
                 let text =
                     files::read_config_text(path).map_err(|error| CliError::new(format!("open {path}: {error}")))?;
-                let lines = text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
+                let lines = text.split(['\r', '\n']).filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
                 expanded.extend(lines.map(str::to_owned));
             }
             _ => expanded.push(arg),
@@ -626,8 +626,11 @@ mod tests {
     #[test]
     fn a_file_of_arguments_is_read_without_blank_lines_and_comments() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), "--config.file=b.yml\n\n  \n\t\r\n# Why.\n--log.silences\n ").unwrap();
-        let o = run(&[&format!("@{}", file.path().display())]).unwrap();
-        assert_eq!((o.config_file, o.log_silences), ("b.yml".into(), true));
+        for end in ["\n", "\r\n", "\r"] {
+            let text = "--config.file=b.yml\n\n  \n\t\r\n# Why.\n--log.silences\n ".replace('\n', end);
+            std::fs::write(file.path(), text).unwrap();
+            let o = run(&[&format!("@{}", file.path().display())]).unwrap();
+            assert_eq!((o.config_file, o.log_silences), ("b.yml".into(), true), "{end:?}");
+        }
     }
 }
