@@ -9,7 +9,8 @@
 //! * A small message never waits. The limit on concurrent attempts bounds those.
 //! * An integration gets more of the *pool* only while it holds less than [`HELD_PER_FREE`] times what is free. Slow
 //!   integrations therefore leave a part free, and give way as another integration needs more.
-//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*.
+//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*. The integrations of one
+//!   kind leave a part of that free in the same way, because the mails of many teams wait for one slow server.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -93,7 +94,8 @@ impl Grant {
 #[derive(Debug)]
 pub(crate) struct MessageMemory<J> {
     pool_used: usize,
-    reserve_used: usize,
+    /// The bytes of the reserve that each kind of integration uses.
+    reserve_used: HashMap<&'static str, usize>,
     has_giant: bool,
     /// The bytes of each integration that has a large message in flight.
     held: HashMap<IntegrationKey, usize>,
@@ -107,7 +109,7 @@ impl<J> Default for MessageMemory<J> {
     fn default() -> Self {
         MessageMemory {
             pool_used: 0,
-            reserve_used: 0,
+            reserve_used: HashMap::new(),
             has_giant: false,
             held: HashMap::new(),
             queues: HashMap::new(),
@@ -142,7 +144,7 @@ impl<J> MessageMemory<J> {
 
     /// Takes the next notification for which there is memory from the queues. The integrations take turns.
     pub fn next(&mut self, budget: AlertMemory) -> Option<(J, Grant)> {
-        if self.free(budget) == 0 && self.reserve_used + SMALL_BYTES > budget.reserve() {
+        if self.free(budget) == 0 && self.free_reserve(budget) < SMALL_BYTES {
             return None;
         }
 
@@ -169,7 +171,7 @@ impl<J> MessageMemory<J> {
     }
 
     pub fn release(&mut self, grant: &Grant) {
-        *self.used_mut(grant.lane) -= grant.bytes;
+        *self.used_mut(grant.lane, grant.integration.kind) -= grant.bytes;
         self.has_giant &= grant.lane != Lane::Giant;
 
         if let Some(held) = self.held.get_mut(&grant.integration) {
@@ -184,10 +186,20 @@ impl<J> MessageMemory<J> {
         budget.pool().saturating_sub(self.pool_used)
     }
 
+    fn free_reserve(&self, budget: AlertMemory) -> usize {
+        budget.reserve().saturating_sub(self.reserve_used.values().sum())
+    }
+
     /// Returns where a message of `bytes` to `integration` gets its memory; `None` if it gets none now.
     fn lane(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Lane> {
-        let may_use_reserve = !self.held.contains_key(integration) && self.reserve_used + bytes <= budget.reserve();
-        self.lane_in_pool(integration, bytes, budget).or(may_use_reserve.then_some(Lane::Reserve))
+        let in_reserve = || self.may_use_reserve(integration, bytes, budget).then_some(Lane::Reserve);
+        self.lane_in_pool(integration, bytes, budget).or_else(in_reserve)
+    }
+
+    fn may_use_reserve(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> bool {
+        let Some(left) = self.free_reserve(budget).checked_sub(bytes) else { return false };
+        let of_kind = self.reserve_used.get(integration.kind).copied().unwrap_or(0);
+        !self.held.contains_key(integration) && of_kind <= left.saturating_mul(HELD_PER_FREE)
     }
 
     /// Returns how a message of `bytes` to `integration` counts in the pool; `None` if it gets no memory there now.
@@ -205,14 +217,14 @@ impl<J> MessageMemory<J> {
     }
 
     fn grant(&mut self, integration: IntegrationKey, bytes: usize, lane: Lane) -> Grant {
-        *self.used_mut(lane) += bytes;
+        *self.used_mut(lane, integration.kind) += bytes;
         self.has_giant |= lane == Lane::Giant;
         *self.held.entry(integration.clone()).or_default() += bytes;
         Grant { integration, bytes, lane }
     }
 
-    fn used_mut(&mut self, lane: Lane) -> &mut usize {
-        if lane == Lane::Reserve { &mut self.reserve_used } else { &mut self.pool_used }
+    fn used_mut(&mut self, lane: Lane, kind: &'static str) -> &mut usize {
+        if lane == Lane::Reserve { self.reserve_used.entry(kind).or_default() } else { &mut self.pool_used }
     }
 }
 
@@ -266,6 +278,16 @@ mod tests {
 
         assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_some());
         assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_none());
+    }
+
+    #[test]
+    fn a_pager_sends_although_the_mails_of_many_teams_wait() {
+        let mut memory = MessageMemory::default();
+        assert_eq!(storm(&mut memory, 100, 2, MIB).len(), 32 + 12);
+
+        let pager = |index| IntegrationKey { kind: "pagerduty", ..key(index) };
+        let pages = (0..8).filter_map(|index| memory.try_grant(&pager(index), MIB / 4, FULL));
+        assert_eq!(pages.count(), 8);
     }
 
     #[test]
