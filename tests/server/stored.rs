@@ -16,7 +16,7 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 7] = [
+const SCRIPTED: [(&str, i64); 9] = [
     ("format-6-36bad68", 1_798_728_554),
     ("format-7", 1_798_728_554),
     ("format-7-b6f6bc94", 1_798_807_708),
@@ -24,6 +24,8 @@ const SCRIPTED: [(&str, i64); 7] = [
     ("format-7-0c946763", 1_798_997_382),
     ("format-7-271f3b4b", 1_799_124_574),
     ("format-7-3479bf7f", 1_799_140_100),
+    ("format-7-4f811220", 1_799_212_178),
+    ("format-7-0.10.0", 1_799_212_390),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -144,6 +146,8 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
         ("format-7-0c946763", Some("Surplus")),
         ("format-7-271f3b4b", Some("Surplus")),
         ("format-7-3479bf7f", Some("Surplus")),
+        ("format-7-4f811220", Some("Surplus")),
+        ("format-7-0.10.0", Some("Surplus")),
     ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
