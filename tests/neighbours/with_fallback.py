@@ -16,7 +16,8 @@ NEW_KEY = "new-0123456789abcdef"
 GROUP_WAIT_SECONDS = 45
 LATE_SECONDS_MAX = 30
 GOAL_SECONDS = 120
-# An alert that joins a hanging group waits for the end of the second attempt (docs/operate.md).
+# The further alert joins the hanging group long before its next flush, from which the wait for an answer would count.
+# So it is reported when an attempt that carries it is cut off: a peer's, or at the latest the second, after 180 s.
 FURTHER_SECONDS_MAX = 240
 # The repaired pager waits for its next flush.
 FLUSH_SECONDS_MAX = 330
