@@ -145,10 +145,6 @@ impl<'a> Context<'a> {
         self.handles.metrics.config_last_reload_successful.get() == 0
     }
 
-    pub fn reload_error(&self) -> Option<Arc<String>> {
-        self.handles.reload_error.load_full()
-    }
-
     /// Returns a warning if the last reload failed. It is for the pages that show or compare the configuration.
     pub fn failed_reload_note(&self) -> Option<Html> {
         self.reload_failed().then(|| {

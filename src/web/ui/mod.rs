@@ -283,9 +283,17 @@ impl Ui {
             (Endpoint::Cluster, None) => cluster::page(cx, dispatcher, &self.api.reachability_reports().await),
             (Endpoint::Routes, None) => routes::page(cx, dispatcher),
             (Endpoint::Status, None) => {
-                let flags = &self.flags;
-                let node =
-                    status::NodeInfo { build: *build, flags, loaded: &loaded, metrics, alerts, silences, dispatcher };
+                let reload_error = self.api.reload_error.load_full().filter(|_| may_operate);
+                let node = status::NodeInfo {
+                    build: *build,
+                    flags: &self.flags,
+                    loaded: &loaded,
+                    metrics,
+                    alerts,
+                    silences,
+                    dispatcher,
+                    reload_error: reload_error.as_deref().map(String::as_str),
+                };
                 status::page(cx, decisions, node, tester.is_some()).await
             }
             (Endpoint::Help, None) => help::page(cx),

@@ -52,6 +52,8 @@ pub struct NodeInfo<'a> {
     pub alerts: &'a Alerts,
     pub silences: &'a Silences,
     pub dispatcher: &'a Dispatcher,
+    /// Why the last reload failed, if the visitor may reload. After a typing error, the text can quote a password.
+    pub reload_error: Option<&'a str>,
 }
 
 #[derive(Template)]
@@ -150,7 +152,7 @@ fn expected(cx: &Context<'_>, alerts: &Alerts) -> Vec<(String, Vec<Html>, Html)>
 }
 
 /// Describes whether the running configuration is that of the file, and when it was loaded.
-fn configuration(cx: &Context<'_>, metrics: &Metrics) -> Html {
+fn configuration(cx: &Context<'_>, metrics: &Metrics, reload_error: Option<&str>) -> Html {
     let time = &cx.request.time;
     let loaded = Time::from_timestamp(seconds(metrics.config_last_reload_success_timestamp_seconds.get()), 0);
     let loaded = loaded.filter(|at| at.timestamp() > 0).map(|at| time.clock(at));
@@ -164,7 +166,10 @@ fn configuration(cx: &Context<'_>, metrics: &Metrics) -> Html {
             "{} The configuration{} is still in use.{}",
             tag("crit", "fail", "reload failed"),
             loaded.map(|at| html!(" of {}", at)),
-            cx.reload_error().map(|error| html!("<br><code>{}</code>", html::Prose(&html::cut(&error, 1000))))
+            reload_error.map_or_else(
+                || html!(" The log says why."),
+                |error| html!("<br><code>{}</code>", html::Prose(&html::cut(error, 1000)))
+            )
         )
     }
 }
@@ -210,7 +215,7 @@ fn node_facts(cx: &Context<'_>, node: NodeInfo<'_>) -> Vec<(&'static str, Html)>
             ),
         ),
         ("up since", html!("{}, {}", time.clock(cx.started_at), time.ago(cx.started_at))),
-        ("configuration", configuration(cx, metrics)),
+        ("configuration", configuration(cx, metrics, node.reload_error)),
         ("disk", disk(metrics)),
         (
             "alerts",
