@@ -46,6 +46,28 @@ fn a_click_covers_the_visible_rows_whatever_has_changed() {
     (0..12).for_each(|seed| change_and_click(&server, &window, seed));
 }
 
+#[test]
+fn an_update_during_a_press_does_not_swallow_the_click() {
+    let Some(driver) = Driver::shared() else { return };
+    let (hook, window) = (Hook::start(), driver.open(DESKTOP));
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    let post = |summary| server.post_alerts(&json!([alert(&[("alertname", "A")], &[("summary", summary)], 5)]));
+    post("old text");
+    // A busy machine must not outlast the limit of the wait.
+    window.run_first("const later = setTimeout; window.setTimeout = (work, ms, ...rest) => later(work, ms === 2000 ? 60000 : ms, ...rest)");
+    window.go(&format!("http://{}/alerts", server.address));
+
+    window.click_slowly(".g summary", || {
+        post("new text");
+        let script = "return performance.getEntriesByType('resource').some(one => one.name.includes('ui/live') && one.decodedBodySize)";
+        wait_for("an update", LIMIT, || (window.run(script, &[]) == true).then_some(()));
+        std::thread::sleep(Duration::from_millis(700));
+        window.see_text(".g summary", "old text");
+    });
+    window.see_text(".g details[open] summary", "new text");
+}
+
 fn change_and_click(server: &Server, window: &Window<'_>, seed: u64) {
     println!("seed {seed}");
     let (random, namespace) = (Random::seeded(seed), format!("n{seed}"));

@@ -441,6 +441,18 @@ impl Window<'_> {
         }
     }
 
+    /// Presses the mouse button on an element, and releases it after `meanwhile`.
+    pub fn click_slowly(&self, css: &str, meanwhile: impl FnOnce()) {
+        self.point_at(css);
+        let script = "const {x, y} = arguments[0].getBoundingClientRect(); return [x + 5, y + 5]";
+        let at = self.run(script, &[self.see(css).argument()]);
+        let event = |kind| json!({"type": kind, "x": at[0], "y": at[1], "button": "left", "clickCount": 1});
+
+        self.devtools("Input.dispatchMouseEvent", &event("mousePressed"));
+        meanwhile();
+        self.devtools("Input.dispatchMouseEvent", &event("mouseReleased"));
+    }
+
     /// Shows the views and the choice of a receiver, which a phone keeps behind a button.
     pub fn open_options(&self) {
         if self.device.is_phone() {

@@ -131,7 +131,10 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Pag
     let shown: Vec<_> = all.iter().filter(|group| ids.contains(&group.id)).cloned().collect();
 
     let page = GroupPage::of(query, all);
-    let head_chooser = LabelChooser::among_groups(shown.iter());
+    let first_rows = parameters().filter_map(|text| parse_id(text.split('.').nth(2)?));
+    let mut gone = stored(writer, &Vec::from_iter(first_rows));
+    gone.retain(|alert| !shown.iter().flat_map(|group| &group.members).any(|one| one.id() == alert.fingerprint()));
+    let head_chooser = LabelChooser::among_groups(shown.iter()).beside(gone.iter().map(|alert| alert.labels()));
     let groups = parameters().filter_map(|text| group(writer, text, &shown, &head_chooser)).collect();
 
     let mut listed = Vec::new();
@@ -174,6 +177,8 @@ fn group<'r>(
     }
 
     let mut view = writer.head(&group, content, ids.len(), head_chooser);
+    view.line.is_firing |= beyond.iter().any(Member::is_firing);
+    view.line.is_critical |= beyond.iter().any(Member::is_urgent);
     if !content.is_one && !ids.is_empty() {
         view.is_open = true;
         view.rows = writer.rows(&rows, &chooser(&stored(writer, &ids)).hiding(group.labels.names()));

@@ -289,12 +289,21 @@ function updateUrls() {
 /** The version of the last answer to each of those URLs. The server sends no update if that is still current. */
 let versions = [], surroundings;
 
+/** A row that is replaced during a press would swallow the click. So an update waits for that, for PRESS_MS at most. */
+let pressEnded;
+const PRESS_MS = 2000;
+alertList?.addEventListener('pointerdown', () => pressEnded = new Promise(resolve => {
+  setTimeout(resolve, PRESS_MS);
+  addEventListener('click', () => setTimeout(resolve), { once: true, capture: true });
+}));
+
 async function updateList() {
   for (const [index, url] of updateUrls().entries()) {
     // The version does not cover all that a wall screen or an empty list shows, so they never skip an update.
     if (versions[index] && !isWall && !isCalm(document)) url.searchParams.set('have', versions[index]);
     const update = await fragment(url);
     if (!update) continue;
+    await pressEnded;
     expectPart(update, '[data-version] > table');
     if (!index && await putSurroundings(surroundings = update)) {
       versions = [];

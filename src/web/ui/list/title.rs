@@ -43,6 +43,12 @@ impl<'s> LabelChooser<'s> {
         LabelChooser { firsts, ..LabelChooser::of_labels(rows) }
     }
 
+    /// Also sets the heads apart from those of groups that are gone. `firsts` has the labels of their first alerts.
+    pub fn beside(mut self, firsts: impl Iterator<Item = &'s Labels>) -> Self {
+        self.firsts.extend(firsts);
+        self
+    }
+
     pub fn of_labels(rows: Vec<&'s Labels>) -> Self {
         let mut counts = HashMap::new();
         for pair in rows.iter().flat_map(|labels| labels.iter()) {

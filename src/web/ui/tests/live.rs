@@ -83,6 +83,43 @@ async fn alerts_that_come_and_go_are_counted_also_in_a_closed_or_long_group() {
 }
 
 #[tokio::test]
+async fn a_long_group_fires_again_if_only_an_alert_without_a_row_does() {
+    let browser = Browser::new();
+    let made = |n: usize| serde_json::json!({"labels": {"alertname": "A", "n": n.to_string(), "severity": "critical"}});
+    browser.post_alerts(&(0..55).map(made).collect::<serde_json::Value>().to_string()).await;
+    let page = browser.page("/alerts").await;
+
+    let alerts = browser.api.alerts.snapshot();
+    let rows = ids(&page, "data-a");
+    let with_row = alerts.iter().filter(|alert| rows.contains(&alert.fingerprint().to_string()));
+    let values = Vec::from_iter(with_row.filter_map(|alert| alert.labels().get("n"))).join("%7C");
+    let (_, mut form) = fields(&browser.page(&format!("/silences/new?filter=n%3D~%22{values}%22")).await, "id=\"ed\"");
+    set(&mut form, "author", "mira");
+    set(&mut form, "comment", "swap");
+    set(&mut form, "sure", "1");
+    assert_eq!(browser.post("/silences/new", &form).await.status, 303);
+
+    let update = browser.page(&live(&page, &page)).await;
+    let tag = update.split("<section class=\"g").nth(1).unwrap().split('>').next().unwrap();
+    assert!(tag.contains("data-fires") && tag.contains("data-crit"), "{tag}");
+}
+
+#[tokio::test]
+async fn a_group_of_one_keeps_its_labels_when_its_neighbour_resolves() {
+    let browser = Browser::new();
+    let made = |name: &str, topic: &str| serde_json::json!({"labels": {"alertname": name, "instance": "kafka:9308", "topic": topic, "partition": topic}});
+    let mut neighbour = made("Other", "orders");
+    browser.post_alerts(&serde_json::json!([made("Lag", "payments"), neighbour]).to_string()).await;
+    let page = browser.page("/alerts?sort=name").await;
+
+    neighbour["endsAt"] = "2021-01-01T00:00:00Z".into();
+    browser.post_alerts(&serde_json::json!([neighbour]).to_string()).await;
+    let (update, id) = (browser.page(&live(&page, &page)).await, &ids(&page, "data-g")[0]);
+    assert!(item(&update, "data-g", &ids(&page, "data-g")[1]).is_none());
+    assert_eq!(item(&update, "data-g", id), item(&page, "data-g", id));
+}
+
+#[tokio::test]
 async fn the_list_turns_to_the_page_of_an_alert_and_gives_it_a_row() {
     let browser = Browser::new();
     for n in 0..110 {
