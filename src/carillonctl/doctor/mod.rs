@@ -56,14 +56,15 @@ async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
         Err(error) => Err(error.into()),
     };
 
+    if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
+        node.deliveries = deliver(server, receiver, &node.name).await;
+    }
+    // This comes last, because a frozen peer lets it use up a short --timeout.
     if let Ok(node) = &mut answer
         && node.program == CARILLON
     {
         node.needs_no_login = !server.may_have_login();
         node.reports = reports(server).await.unwrap_or_default();
-    }
-    if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
-        node.deliveries = deliver(server, receiver, &node.name).await;
     }
     NodeResponse { url, answer }
 }
