@@ -169,7 +169,7 @@ fn recorded_decisions_are_counted() {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2027-01-06T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-07T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=notified"));
