@@ -9,8 +9,8 @@
 //! * A small message never waits. The limit on concurrent attempts bounds those.
 //! * An integration gets more of the *pool* only while it holds less than [`HELD_PER_FREE`] times what is free. Slow
 //!   integrations therefore leave a part free, and give way as another integration needs more.
-//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*. The integrations of one
-//!   kind leave a part of that free in the same way, because the mails of many teams wait for one slow server.
+//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*. A kind of integration
+//!   that has large messages in flight gets only half of that, because many addresses wait for one slow mail server.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -197,9 +197,12 @@ impl<J> MessageMemory<J> {
     }
 
     fn may_use_reserve(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> bool {
-        let Some(left) = self.free_reserve(budget).checked_sub(bytes) else { return false };
+        if self.held.contains_key(integration) || bytes > self.free_reserve(budget) {
+            return false;
+        }
+
         let of_kind = self.reserve_used.get(integration.kind).copied().unwrap_or(0);
-        !self.held.contains_key(integration) && of_kind <= left.saturating_mul(HELD_PER_FREE)
+        of_kind + bytes <= budget.reserve() / 2 || self.held.keys().all(|other| other.kind != integration.kind)
     }
 
     /// Returns how a message of `bytes` to `integration` counts in the pool; `None` if it gets no memory there now.
@@ -281,13 +284,14 @@ mod tests {
     }
 
     #[test]
-    fn a_pager_sends_although_the_mails_of_many_teams_wait() {
-        let mut memory = MessageMemory::default();
-        assert_eq!(storm(&mut memory, 100, 2, MIB).len(), 32 + 12);
+    fn a_pager_sends_although_the_mails_to_many_addresses_wait() {
+        for (mail, page, started) in [(1, 8, 32 + 8), (7, 8, 5 + 1), (13, 16, 3)] {
+            let mut memory = MessageMemory::default();
+            assert_eq!(storm(&mut memory, 100, 2, mail * MIB).len(), started);
 
-        let pager = |index| IntegrationKey { kind: "pagerduty", ..key(index) };
-        let pages = (0..8).filter_map(|index| memory.try_grant(&pager(index), MIB / 4, FULL));
-        assert_eq!(pages.count(), 8);
+            let pager = IntegrationKey { kind: "pagerduty", ..key(0) };
+            assert!(memory.try_grant(&pager, page * MIB, FULL).is_some(), "beside mails of {mail} MiB");
+        }
     }
 
     #[test]
