@@ -283,7 +283,7 @@ impl Knowledge<'_> {
     }
 
     /// Whether the request can be a retry for `alert` of a flush before `since`. For that, the next flush must not be
-    /// over yet, and a request for the alert's group must have failed since the integration's last success.
+    /// over yet, and a request with this firing alert must have failed since the group's last success.
     fn retries_earlier_flush(&self, id: usize, alert: usize, since: Ms) -> bool {
         let retry = &self.requests[id];
         let group = self.facts.alerts[alert].group;
@@ -292,8 +292,11 @@ impl Knowledge<'_> {
         let earlier = self.requests[..id].iter().rev();
         let earlier =
             earlier.filter(|one| one.integration == retry.integration && one.statuses.iter().any(is_for_group));
-        let mut failed = earlier.take_while(|one| one.end() != Some(End::Ok) || one.until() > retry.sent);
-        retry.sent <= since + self.scenario.group_interval + TURNS && failed.any(|one| one.end() != Some(End::Ok))
+        let mut since_success = earlier.take_while(|one| one.end() != Some(End::Ok) || one.until() > retry.sent);
+        let has_failed = |one: &Request| one.until() <= retry.sent && !matches!(one.end(), Some(End::Ok | End::Died));
+        let has_alert = |one: &Request| one.statuses.iter().any(|status| status.alert == alert && status.firing);
+        retry.sent <= since + self.scenario.group_interval + TURNS
+            && since_success.any(|one| has_failed(one) && has_alert(one))
     }
 
     /// Whether the node could know what `from` has known since `since`.
