@@ -24,6 +24,7 @@ use std::ops::{Range, RangeInclusive};
 use super::{
     life::{ALERTS, Fault, GROUP_INTERVAL, Life, QUIET_FROM, Setting, Step},
     play::{Course, HOLD, RETRIES, TAKEOVER, TURNS, Timeline, View},
+    silenced_ends::is_kept_open,
     stage::BEAT,
 };
 use crate::{
@@ -290,7 +291,10 @@ impl Judge<'_> {
         if is_open == theirs.said.fires {
             None
         } else if is_open {
-            Some("an incident is left open")
+            let has_alert = |one: &&Delivery| one.alerts.iter().any(|said| said.alert == theirs.said.alert);
+            let page = self.ours.iter().filter(|one| one.url == theirs.url).rfind(has_alert)?;
+            let is_kept_open = is_kept_open(self.life, self.timeline, self.steady(), self.ours, page, theirs.alert());
+            (!is_kept_open).then_some("an incident is left open")
         } else {
             Some("a lasting firing is never notified")
         }

@@ -10,6 +10,7 @@ pub mod compare;
 mod draw;
 mod life;
 mod play;
+mod silenced_ends;
 mod slow;
 mod stage;
 mod why;

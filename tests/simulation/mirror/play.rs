@@ -40,6 +40,14 @@ pub struct Timeline {
     pub end: Ms,
 }
 
+impl Timeline {
+    pub fn is_silenced(&self, alert: usize, at: Ms) -> bool {
+        let changes = [Step::Silence(alert), Step::EndSilence(alert)];
+        let last = self.steps.iter().rfind(|(when, step)| *when <= at && changes.contains(step));
+        last.is_some_and(|(_, step)| *step == Step::Silence(alert))
+    }
+}
+
 /// What a model has of one alert at one moment.
 #[derive(Clone, Copy, Default)]
 pub struct View {

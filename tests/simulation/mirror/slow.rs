@@ -5,7 +5,8 @@
 
 use super::{
     life::{ALERTS, Life, Setting, Step},
-    play::{Course, Timeline, View},
+    play::{Course, Timeline},
+    silenced_ends::is_kept_open,
     stage::BEAT,
 };
 use crate::{
@@ -121,18 +122,6 @@ fn wrong_at_end(
     // As in Alertmanager, a request that was cut off counts as not delivered, so no "resolved" follows it.
     let was_answered = last.is_some_and(|(message, _)| message.at - message.sent < FIRST_LIMIT);
     let takes_ends = index == 0 || life.has(Setting::ChatTakesEnds);
-    let silences = [Step::Silence(alert), Step::EndSilence(alert)];
-    let last_silence = timeline.steps.iter().rfind(|(_, step)| silences.contains(step));
-    let is_silenced = last_silence.is_some_and(|(_, step)| *step == Step::Silence(alert));
-    let is_kept_open = is_silenced && last.is_some_and(|(message, _)| is_kept_open(life, model, ours, message));
+    let is_kept_open = last.is_some_and(|(message, _)| is_kept_open(life, timeline, model, ours, message, alert));
     (is_open && was_answered && takes_ends && !is_kept_open).then_some("a slow receiver's incident is left open")
-}
-
-/// If ends pass silences: whether a silenced end would not close the group. That is so if the last message to the same
-/// destination has closed it already, or has firings that go on.
-fn is_kept_open(life: &Life, model: &Course, ours: &[Delivery], message: &Delivery) -> bool {
-    let last = ours.iter().rfind(|one| one.url == message.url && one.group_key == message.group_key);
-    let notified: Vec<&Said> = last.into_iter().flat_map(|last| &last.alerts).filter(|said| said.fires).collect();
-    let goes_on = |said: &&Said| model.last_view_of(said.alert.0).is_some_and(View::is_firing);
-    !life.has(Setting::SilencesHoldEnds) && (notified.is_empty() || notified.iter().any(goes_on))
 }
