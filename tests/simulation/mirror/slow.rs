@@ -24,7 +24,7 @@ const FIRST_LIMIT: Ms = MINUTE;
 pub fn broken_promise(life: &Life, timeline: &Timeline, model: &Course, ours: &[Delivery]) -> Option<&'static str> {
     let mut slow = ours.iter().filter(|message| life.is_slow(message.integration()));
     let falsehood =
-        slow.find_map(|message| message.alerts.iter().find_map(|said| untrue(timeline, model, *said, message.sent)));
+        slow.find_map(|message| message.alerts.iter().find_map(|said| untrue(timeline, model, *said, message)));
     if falsehood.is_some() || !timeline.is_mended {
         return falsehood;
     }
@@ -77,10 +77,15 @@ fn was_flushed_as_over(model: &Course, alert: usize, sent: Ms) -> bool {
 
 /// A message has the content of the moment at which its request began, and the firings that are still due and
 /// undelivered.
-fn untrue(timeline: &Timeline, model: &Course, said: Said, sent: Ms) -> Option<&'static str> {
+fn untrue(timeline: &Timeline, model: &Course, said: Said, message: &Delivery) -> Option<&'static str> {
+    let sent = message.sent;
     let views = |from: Ms| model.views_of(said.alert.0, from..=sent + BEAT);
 
-    // A retry ignores a mute that began after its flush.
+    if said.fires && !message.is_retry && [sent - BEAT, sent].iter().all(|at| timeline.is_silenced(said.alert.0, *at)) {
+        return Some("a slow receiver's first attempt has a silenced alert");
+    }
+
+    // A retry ignores a silence that began after its flush, and any attempt ignores such an inhibition.
     let last_flush = model.views.range(..sent).rfind(|(_, views)| views[said.alert.0].is_flushed);
     let due_at = last_flush.map_or(sent, |(at, _)| *at);
     if said.fires && views(due_at - BEAT).all(|view| view.is_muted) {

@@ -1,6 +1,9 @@
 //! The people's side: what happens to a request, and what each destination got.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use carillon::pipeline::notify::{FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Progress, Receipt};
 use parking_lot::Mutex;
@@ -37,6 +40,8 @@ pub struct Delivery {
     pub url: String,
     pub group_key: Arc<str>,
     pub alerts: Vec<Said>,
+    /// Whether the request before it for its group and integration has failed or was cut off.
+    pub is_retry: bool,
 }
 
 impl Delivery {
@@ -55,6 +60,8 @@ pub struct Destinations {
     statuses: Mutex<BTreeMap<usize, u16>>,
     /// How long they take to accept a message.
     paces: Mutex<BTreeMap<usize, Pace>>,
+    /// The group keys and integrations whose last request has not succeeded.
+    unsuccessful: Mutex<BTreeSet<(Arc<str>, usize)>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -84,6 +91,7 @@ impl Destinations {
             deliveries: Mutex::default(),
             statuses: Mutex::default(),
             paces: Mutex::default(),
+            unsuccessful: Mutex::default(),
         })
     }
 
@@ -181,9 +189,11 @@ impl Client {
             may_be_content: status == 413,
             ..error(FailureReason::from_status(status), Progress::Refused)
         };
+        let key = (Arc::clone(&group_key), self.index);
+        let is_retry = !self.destinations.unsuccessful.lock().insert(key.clone());
         let deliver = |takes: Ms| {
             let url = self.config.url(&self.receiver, self.index, team);
-            let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts };
+            let delivery = Delivery { sent, at: sent + takes, host: self.host, url, group_key, alerts, is_retry };
             self.destinations.deliveries.lock().push(delivery);
             takes
         };
@@ -201,6 +211,9 @@ impl Client {
             Trouble::Swallows => return std::future::pending().await,
         };
         sleep(duration(takes)).await;
+        if answer.is_ok() {
+            self.destinations.unsuccessful.lock().remove(&key);
+        }
         answer
     }
 }
