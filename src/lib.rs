@@ -1,7 +1,7 @@
 //! Carillon: a highly available Prometheus Alertmanager. docs/developing/architecture.md describes the modules.
 //! This library is internal to the two programs and their tests, and has no stable API.
 
-#![deny(unsafe_code)]
+#![forbid(unsafe_code)]
 #![deny(clippy::unwrap_used, clippy::expect_used)]
 
 pub mod alert;

@@ -375,13 +375,3 @@ fn no_template_turns_escaping_off() {
         assert!(!unescaped.is_match(&fs::read_to_string(&path).unwrap()), "{}", path.display());
     }
 }
-
-#[test]
-fn only_the_allocator_allows_unsafe_code() {
-    let source = Path::new(ROOT).join("src");
-    let allowance = regex::bytes::Regex::new(r"(allow|expect|warn)\([^)]*unsafe_code").unwrap();
-
-    let mut allowing = files(&source);
-    allowing.retain(|path| allowance.is_match(&fs::read(path).unwrap()));
-    assert_eq!(allowing, [source.join("base/allocator.rs")]);
-}

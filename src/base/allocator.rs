@@ -18,11 +18,8 @@ thread_local! {
 }
 
 /// Returns the process's free memory to the operating system at once, except for memory that other threads still own.
-#[allow(unsafe_code, reason = "the mimalloc crate has no safe wrapper for this call")]
 pub fn purge() {
-    // SAFETY: `mi_collect` takes no pointer and frees no block that is in use. Any thread may call it, also one that
-    // has never allocated with mimalloc.
-    unsafe { libmimalloc_sys::mi_collect(true) }
+    mimalloc::collect(true);
 }
 
 /// Asks each worker thread of the runtime to call [`purge`]. A worker that stays asleep purges after it has next run a

@@ -1,7 +1,7 @@
 //! redb's backend for the database's file, with two changes: a failed sync is marked as such, and a volume without
 //! file locks is accepted.
 
-use std::{fs::File, io, ops::Bound};
+use std::{fs::File, ops::Bound};
 
 use redb::{BackendError, StorageBackend, backends::FileBackend};
 
@@ -13,34 +13,33 @@ pub(super) struct DatabaseFile {
 }
 
 impl DatabaseFile {
-    pub fn new(file: File) -> io::Result<Self> {
-        let file = FileBackend::new(file).map_err(io::Error::other)?;
-        Ok(DatabaseFile { file })
+    pub fn new(file: File) -> Self {
+        DatabaseFile { file: FileBackend::new(file) }
     }
 }
 
 impl StorageBackend for DatabaseFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.file.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.file.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.file.sync_data().map_err(FailedSync::mark)
+    fn sync_data(&self) -> Result<(), BackendError> {
+        self.file.sync_data().map_err(|error| FailedSync::mark(error.into()).into())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.file.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.file.close()
     }
 

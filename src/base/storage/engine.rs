@@ -8,8 +8,8 @@ use std::{
 };
 
 use redb::{
-    Builder, Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition, TableError,
-    WriteTransaction,
+    Builder, CompactionMode, Database, DatabaseError, ReadableDatabase, ReadableTable, StorageError, TableDefinition,
+    TableError, WriteTransaction,
 };
 
 use super::{
@@ -300,7 +300,7 @@ impl Engine {
             let stats = transaction.stats()?;
             transaction.abort()?;
             if size > SIZE_MIN + FREE_FACTOR * (stats.stored_bytes() + stats.metadata_bytes()) {
-                database.compact()?;
+                database.compact(CompactionMode::Balanced)?;
             }
             Ok(())
         });

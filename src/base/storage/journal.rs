@@ -248,7 +248,10 @@ fn wipe_after(file: &dyn StorageBackend, offset: usize) -> io::Result<()> {
         }
     }
 
-    if is_changed { file.sync_data() } else { Ok(()) }
+    if is_changed {
+        file.sync_data()?;
+    }
+    Ok(())
 }
 
 /// The result of writing a batch of changes to the journal. It says whether all changes that were passed to the journal

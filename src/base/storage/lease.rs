@@ -82,14 +82,14 @@ impl Drop for Lease {
     }
 }
 
-/// Whether the volume of the regular file `file` supports both whole-file and byte-range locks, which the database
-/// takes. A lock that another process holds also counts as support.
+/// Whether the volume of the regular file `file` supports both whole-file and byte-range locks. The database takes only
+/// the second kind. A lock that another process holds also counts as support.
 pub(super) fn can_lock(file: File) -> bool {
     if matches!(file.try_lock_shared(), Err(TryLockError::Error(_))) {
         return false;
     }
 
-    FileBackend::new(file).is_ok_and(|file| file.try_lock_shared_range(Bound::Included(0), Bound::Excluded(1)).is_ok())
+    FileBackend::new(file).try_lock_shared_range(Bound::Included(0), Bound::Excluded(1)).is_ok()
 }
 
 fn is_taken(path: &Path, owner: &str) -> bool {

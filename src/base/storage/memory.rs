@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, io, sync::Arc};
 
 use parking_lot::{Mutex, MutexGuard};
-use redb::{Builder, Database, DatabaseError, StorageBackend};
+use redb::{BackendError, Builder, Database, DatabaseError, StorageBackend};
 
 use super::{
     Overlay,
@@ -266,23 +266,23 @@ impl Handle {
 }
 
 impl StorageBackend for Handle {
-    fn len(&self) -> Result<u64, io::Error> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.image()?.file(self.which).bytes.as_ref().map_or(0, Vec::len) as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let offset = offset_of(offset)?;
         let mut image = self.image()?;
         let bytes = image.file(self.which).bytes.as_ref().and_then(|bytes| bytes.get(offset..offset + out.len()));
-        out.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(bytes.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> Result<(), io::Error> {
-        self.change(Change::Length(offset_of(len)?))
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.change(Change::Length(offset_of(len)?))?)
     }
 
-    fn sync_data(&self) -> Result<(), io::Error> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut image = self.image()?;
         let refused = image.may_write();
         let file = image.file(self.which);
@@ -291,11 +291,11 @@ impl StorageBackend for Handle {
             // Like a real system: the writes can still be read, but never reach the disk.
             Err(_) => file.unsynced.clear(),
         }
-        refused.map_err(FailedSync::mark)
+        Ok(refused.map_err(FailedSync::mark)?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
-        self.change(Change::Write(offset_of(offset)?, data.to_vec()))
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.change(Change::Write(offset_of(offset)?, data.to_vec()))?)
     }
 }
 

@@ -1,9 +1,9 @@
 //! Renders the message that an integration would send, and decodes its JSON, form or MIME encoding so that people can
 //! read it.
 
-use std::{sync::Arc, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
-use mail_parser::{Message, MessageParser, decoders::html::html_to_text};
+use mail_parser::{Message, MessageParser, PartKind};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -102,12 +102,6 @@ impl Rendered {
     }
 }
 
-fn without_markup(html: &str) -> String {
-    // The library ends a line only at `</p>`, and at a `<br>` without attributes.
-    let breaks = ["<br ", "</tr>", "</div>", "</li>"];
-    html_to_text(&breaks.iter().fold(html.to_owned(), |html, tag| html.replace(tag, &format!("<br>{tag}"))))
-}
-
 /// Decodes `raw`, the request that an integration would send, into readable text. Also returns the HTML part if the
 /// request is a mail.
 fn readable(raw: &str) -> (String, Option<String>) {
@@ -137,15 +131,12 @@ fn readable_mail(head: &str, mail: &Message<'_>) -> (String, Option<String>) {
     let first = head.lines().next().unwrap_or_default();
     let to = head.lines().filter_map(|line| line.strip_prefix("RCPT TO:")).collect::<Vec<_>>().join(", ");
 
-    let text = match mail.text_part(0) {
-        Some(part) if part.is_text_html() => without_markup(part.text_contents().unwrap_or_default()),
-        _ => mail.body_text(0).unwrap_or_default().into_owned(),
-    };
+    let text = mail.body_text(0).unwrap_or_default();
     let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()).collect();
     let text = format!("{first}\nTo: {to}\nSubject: {}\n\n{}\n", mail.subject().unwrap_or_default(), lines.join("\n"));
 
-    let html = mail.html_part(0).filter(|part| part.is_text_html()).and_then(|part| part.text_contents());
-    (text, html.map(str::to_owned))
+    let html = mail.html_body().find(|part| matches!(part.kind(), PartKind::Html)).and_then(|part| part.text());
+    (text, html.map(Cow::into_owned))
 }
 
 /// Appends a `path: value` line to `out` for each non-empty leaf of the JSON `value`.
@@ -194,6 +185,8 @@ mod tests {
             readable(mail),
             ("SMTP m:25\nTo: <a@b>\nSubject: Büro\n\nlong\n".into(), Some("<p>long</p>".into()))
         );
-        assert_eq!(without_markup("<tr>a<br style=\"margin: 0\">b</tr>c"), "a\nb\nc");
+
+        let table = "SMTP m:25\n\nContent-Type: text/html\n\n<tr>a<br style=\"margin: 0\">b</tr>c";
+        assert!(readable(table).0.ends_with("\n\na\nb\nc\n"), "{}", readable(table).0);
     }
 }

@@ -9,7 +9,7 @@ use std::{
     fmt::Write as _,
 };
 
-use granit_parser::ScalarStyle;
+use granit_parser::ScalarKind;
 
 use super::{
     decode::tag_name,
@@ -84,9 +84,9 @@ impl<'t> Copier<'t> {
         };
 
         // A key has to stay on one line. An alias of `<<` is no merge key, and must not become one.
-        let is_block = matches!(self.tree.style(source), ScalarStyle::Literal | ScalarStyle::Folded);
+        let is_block = matches!(self.tree.style(source), ScalarKind::Literal | ScalarKind::Folded);
         let is_false_merge = source != key && &**text == "<<";
-        let style = if is_block || is_false_merge { ScalarStyle::DoubleQuoted } else { self.tree.style(source) };
+        let style = if is_block || is_false_merge { ScalarKind::DoubleQuoted } else { self.tree.style(source) };
 
         let start = out.len();
         write_scalar(out, text, *tag, style, indent);
@@ -179,7 +179,7 @@ impl<'t> Copier<'t> {
 
 /// Writes a scalar in its own `style`, or in double quotes if it has several lines outside a block, or a character that
 /// needs an escape. A plain scalar of that kind is never a number, a boolean or null, so the quotes change nothing.
-fn write_scalar(out: &mut String, text: &str, tag: Tag, style: ScalarStyle, indent: usize) {
+fn write_scalar(out: &mut String, text: &str, tag: Tag, style: ScalarKind, indent: usize) {
     if tag != Tag::None {
         out.push_str(tag_name(tag));
         out.push(' ');
@@ -191,11 +191,11 @@ fn write_scalar(out: &mut String, text: &str, tag: Tag, style: ScalarStyle, inde
     let fits_block = !needs_escape && !text.starts_with('\t') && !text.trim().is_empty();
 
     match style {
-        ScalarStyle::Plain if fits_one_line && !text.is_empty() && !Indicators::of(text).in_block => out.push_str(text),
-        ScalarStyle::SingleQuoted if fits_one_line => {
+        ScalarKind::Plain if fits_one_line && !text.is_empty() && !Indicators::of(text).in_block => out.push_str(text),
+        ScalarKind::SingleQuoted if fits_one_line => {
             let _ = write!(out, "'{}'", text.replace('\'', "''"));
         }
-        ScalarStyle::Literal | ScalarStyle::Folded if fits_block => write_literal(out, text, indent + 2),
+        ScalarKind::Literal | ScalarKind::Folded if fits_block => write_literal(out, text, indent + 2),
         _ => write_double_quoted(out, text, needs_no_escape),
     }
 }

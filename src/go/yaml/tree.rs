@@ -5,7 +5,7 @@ use std::{
     collections::{HashMap, HashSet},
 };
 
-use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError};
+use granit_parser::{ErrorKind, Event, Parser, ScalarKind, ScanError};
 
 use super::scalar::{self, Scalar};
 
@@ -59,7 +59,7 @@ pub enum Kind {
 struct Node {
     line: u32,
     /// How a scalar was written. Other nodes count as plain.
-    style: ScalarStyle,
+    style: ScalarKind,
     kind: Kind,
 }
 
@@ -156,8 +156,8 @@ impl Tree {
         if let Kind::Alias(target) = self.kind(id) { *target } else { id }
     }
 
-    pub(super) fn style(&self, id: NodeId) -> ScalarStyle {
-        self.nodes.get(id.0 as usize).map_or(ScalarStyle::Plain, |node| node.style)
+    pub(super) fn style(&self, id: NodeId) -> ScalarKind {
+        self.nodes.get(id.0 as usize).map_or(ScalarKind::Plain, |node| node.style)
     }
 
     #[must_use]
@@ -246,24 +246,25 @@ struct Builder {
 impl Builder {
     fn take(&mut self, event: Event<'_>, line: u32) -> Result<Next, SyntaxError> {
         match event {
-            Event::Scalar(text, style, anchor, tag) => {
+            Event::Scalar { value: text, style, anchor_id: anchor, tag, .. } => {
+                let style = style.kind();
                 let tag = tag.as_deref().map_or(Tag::None, tag_of);
-                let plain = style == ScalarStyle::Plain;
+                let plain = style == ScalarKind::Plain;
                 self.add(Kind::Scalar { text: text.into(), plain, tag }, anchor, line)?;
                 if let Some(node) = self.nodes.last_mut() {
                     node.style = style;
                 }
             }
-            Event::SequenceStart(_, anchor, _) => {
+            Event::SequenceStart { anchor_id: anchor, .. } => {
                 let id = self.add(Kind::List(Vec::new()), anchor, line)?;
                 self.open.push(Open { id, key: None });
             }
-            Event::MappingStart(_, anchor, _) => {
+            Event::MappingStart { anchor_id: anchor, .. } => {
                 let id = self.add(Kind::Map(Vec::new()), anchor, line)?;
                 self.open.push(Open { id, key: None });
             }
-            Event::SequenceEnd | Event::MappingEnd => drop(self.open.pop()),
-            Event::Alias(anchor) => {
+            Event::SequenceEnd { .. } | Event::MappingEnd { .. } => drop(self.open.pop()),
+            Event::Alias { anchor_id: anchor, .. } => {
                 let error = |reason: &str| SyntaxError { line, reason: reason.to_owned() };
                 let target = *self.anchors.get(&anchor).ok_or_else(|| error("unknown anchor referenced"))?;
                 if self.open.iter().any(|open| open.id == target) {
@@ -272,7 +273,7 @@ impl Builder {
 
                 self.add(Kind::Alias(target), 0, line)?;
             }
-            Event::DocumentEnd => return Ok(Next::Stop),
+            Event::DocumentEnd { .. } => return Ok(Next::Stop),
             _ => {}
         }
 
@@ -285,7 +286,7 @@ impl Builder {
         }
 
         let id = NodeId(u32::try_from(self.nodes.len()).unwrap_or(u32::MAX));
-        self.nodes.push(Node { line, style: ScalarStyle::Plain, kind });
+        self.nodes.push(Node { line, style: ScalarKind::Plain, kind });
         if anchor != 0 {
             self.anchors.insert(anchor, id);
         }

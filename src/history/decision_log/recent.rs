@@ -20,7 +20,7 @@ pub const FIRINGS_MAX: usize = 50;
 /// A single firing is stored inline. After an alert storm, many small allocations would keep the allocator from
 /// releasing the memory around them.
 #[derive(Debug, Default)]
-pub struct RecentFirings(FingerprintMap<SmallVec<[(Time, Time); 1]>>);
+pub struct RecentFirings(FingerprintMap<SmallVec<(Time, Time), 1>>);
 
 impl RecentFirings {
     /// Adds a firing of `alert`. Returns `false` if the alert is new and [`ALERTS_MAX`] alerts are already kept.
