@@ -75,7 +75,7 @@ pub(super) fn available(root: &Path) -> Option<u64> {
 
 fn of_machine(root: &Path) -> Option<u64> {
     let figures = read_kernel_file(root.join("proc/meminfo")).unwrap_or_default();
-    let total = |line: &str| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse::<u64>().ok();
+    let total = |line: &str| line.strip_circumfix("MemTotal:", "kB")?.trim().parse::<u64>().ok();
 
     // `/proc/meminfo` is preferred, because LXC puts its limit there. A systemd unit with `ProcSubset=pid` hides it.
     figures.lines().find_map(total).map(|kibibytes| kibibytes.saturating_mul(1024)).or_else(installed)

@@ -7,7 +7,7 @@ use crate::go::yaml::{
 };
 
 fn type_in_words(rust: &str) -> String {
-    let inside = |outer: &str| rust.strip_prefix(outer)?.strip_suffix('>').map(type_in_words);
+    let inside = |outer: &str| rust.strip_circumfix(outer, '>').map(type_in_words);
     let list = || inside("Vec<").or_else(|| inside("Ranges<")).map(|item| format!("list of {item}"));
     let map = || inside("BTreeMap<String,").map(|value| format!("map of {value}"));
 

@@ -237,7 +237,7 @@ fn base64_decoded(text: &str) -> Result<String, String> {
     // Go's decoder skips line ends.
     let text: String = text.chars().filter(|c| !matches!(c, '\r' | '\n')).collect();
     match URL_SAFE.decode(&text) {
-        Ok(bytes) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Ok(bytes) => Ok(String::from_utf8_lossy_owned(bytes)),
         Err(base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol { offset: at, .. }) => {
             Err(format!("illegal base64 data at input byte {at}"))
         }

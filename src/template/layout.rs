@@ -340,7 +340,7 @@ impl Parts {
             Element::LongYear => digits(text, 4, 4)?,
             Element::PaddedYearDay => digits(text, 3, 3)?,
             Element::BlankPaddedYearDay => digits(text.trim_start_matches(' '), 1, 3)?,
-            Element::BlankPaddedDay => digits(text.strip_prefix(' ').unwrap_or(text), 1, 2)?,
+            Element::BlankPaddedDay => digits(text.trim_prefix(' '), 1, 2)?,
             Element::NumericMonth | Element::Day | Element::Hour12 | Element::Minute | Element::Second => {
                 digits(text, 1, 2)?
             }

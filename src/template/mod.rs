@@ -238,7 +238,7 @@ impl Templates {
 
 /// Returns the name of the template that `source` calls, if it consists of nothing but that call.
 fn only_call(source: &str) -> Option<&str> {
-    source.strip_prefix("{{ template \"")?.strip_suffix("\" . }}")
+    source.strip_circumfix("{{ template \"", "\" . }}")
 }
 
 /// Checks that the template `source` parses and calls only Go's built-in functions. A webhook's URL must pass this

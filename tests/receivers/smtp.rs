@@ -21,7 +21,7 @@ pub async fn serve(stream: TcpStream, judge: impl AsyncFn(String) -> io::Result<
                 loop {
                     match read(&mut stream).await?.as_str() {
                         ".\r\n" => break,
-                        line => mail += line.strip_prefix('.').unwrap_or(line),
+                        line => mail += line.trim_prefix('.'),
                     }
                 }
                 match judge(mail).await? {

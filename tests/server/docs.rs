@@ -41,7 +41,7 @@ fn prose(page: &str) -> impl Iterator<Item = (usize, &str)> {
 
 /// The anchors that a page sets itself, and those that GitHub gives its headings.
 fn anchors(page: &str) -> BTreeSet<String> {
-    let explicit = prose(page).filter_map(|(_, line)| line.strip_prefix("<a id=\"")?.strip_suffix("\"></a>"));
+    let explicit = prose(page).filter_map(|(_, line)| line.strip_circumfix("<a id=\"", "\"></a>"));
     let mut anchors: BTreeSet<String> = explicit.map(str::to_owned).collect();
 
     for (_, line) in prose(page).filter(|(_, line)| line.starts_with('#')) {

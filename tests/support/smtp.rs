@@ -136,7 +136,7 @@ fn dialogue(
                 stream.write_all(b"354 go\r\n")?;
                 stream.flush()?;
                 while let Some(line) = read_line(stream)?.filter(|line| line != ".") {
-                    mail.text.push_str(line.strip_prefix('.').unwrap_or(&line));
+                    mail.text.push_str(line.trim_prefix('.'));
                     mail.text.push('\n');
                 }
                 record.lock().unwrap().push(std::mem::take(&mut mail));

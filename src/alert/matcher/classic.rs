@@ -5,8 +5,8 @@ use super::{MatchOp, Matcher, MatcherError};
 
 /// Parses a list of matchers. The opening and the closing brace are each optional.
 pub(super) fn matchers(input: &str) -> Result<Vec<Matcher>, MatcherError> {
-    let inner = input.strip_prefix('{').unwrap_or(input);
-    let inner = inner.strip_suffix('}').unwrap_or(inner);
+    let inner = input.trim_prefix('{');
+    let inner = inner.trim_suffix('}');
     let mut pieces = split(inner);
 
     // The last piece is trimmed of all Unicode whitespace. Unlike the others it may be empty, after a trailing comma.

@@ -91,7 +91,7 @@ impl Matchers {
 
 /// Strips the `^(?:` and `)$` that loading the configuration puts around a `match_re` expression.
 fn without_anchors(value: &str) -> &str {
-    value.strip_prefix("^(?:").and_then(|rest| rest.strip_suffix(")$")).unwrap_or(value)
+    value.strip_circumfix("^(?:", ")$").unwrap_or(value)
 }
 
 /// Returns the rest of `value` after leading `=` or `~` characters that look like part of a mistyped operator. `None`
@@ -110,7 +110,7 @@ fn after_operator(value: &str) -> Option<&str> {
 
 fn within_quotes(value: &str) -> Option<&str> {
     QUOTES.iter().find_map(|(open, close)| {
-        let inner = value.strip_prefix(*open)?.strip_suffix(*close)?;
+        let inner = value.strip_circumfix(*open, *close)?;
         (!inner.contains(*close)).then_some(inner)
     })
 }

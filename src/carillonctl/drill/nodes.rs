@@ -101,7 +101,7 @@ impl<'a> DrillNodes<'a> {
         };
 
         for text in urls {
-            let url = text.strip_prefix(FOLLOW).unwrap_or(text);
+            let url = text.trim_prefix(FOLLOW);
             let server = Server::at(url, &context.globals).map_err(|error| match error {
                 CtlError::Url { url, why } => CtlError::Text(format!("{url} is no URL of a node: {why}")),
                 other => other,

@@ -97,7 +97,7 @@ fn owners(tree: &Command, typed: &str, fits: impl Fn(&Arg) -> bool) -> Option<St
 /// Returns a hint on the format of durations if `error` is about an invalid value of a duration flag.
 pub fn duration(error: &clap::Error) -> Option<String> {
     let usage = error.get(ContextKind::InvalidArg)?.to_string();
-    let name = usage.strip_prefix("--")?.strip_suffix(" <DURATION>")?;
+    let name = usage.strip_circumfix("--", " <DURATION>")?;
     (error.kind() == ErrorKind::ValueValidation).then(|| duration_hint(name))
 }
 

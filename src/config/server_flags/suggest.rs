@@ -92,7 +92,7 @@ fn word(word: &str, args: &[String]) -> Option<String> {
 /// If `arg` is a boolean flag, returns the hint that it takes no value. `None` otherwise.
 fn switch_with_value(arg: &str) -> Option<String> {
     let typed = arg.strip_prefix("--")?;
-    let name = typed.strip_prefix("no-").unwrap_or(typed);
+    let name = typed.trim_prefix("no-");
     let is_switch = FLAGS.iter().any(|flag| flag.name == name && matches!(flag.kind, Kind::Bool(_)));
     is_switch.then(|| format!("write `--{name}` or `--no-{name}`, without a value."))
 }

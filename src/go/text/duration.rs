@@ -67,7 +67,7 @@ fn parse_go(text: &str, unit_of: impl Fn(&str) -> Option<u64>) -> Result<TimeDel
     let invalid = || DurationError::GoInvalid(text.to_owned());
     let (negative, mut rest) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
+        None => (false, text.trim_prefix('+')),
     };
     if rest == "0" {
         return Ok(TimeDelta::zero());

@@ -60,7 +60,7 @@ pub enum UnquoteError {
 
 /// Returns the value of the double-quoted Go string `literal`, as `strconv.Unquote` does.
 pub fn unquote(literal: &str) -> Result<String, UnquoteError> {
-    let inner = literal.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).ok_or(UnquoteError::Syntax)?;
+    let inner = literal.strip_circumfix('"', '"').ok_or(UnquoteError::Syntax)?;
 
     let mut bytes = Vec::with_capacity(inner.len());
     let mut rest = inner.chars();

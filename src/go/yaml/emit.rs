@@ -184,7 +184,7 @@ fn write_text(out: &mut String, text: &str, indent: usize, context: ValueContext
 /// Returns whether `text` is a base-60 number such as `1:30` or `-190:20:30.15`. Other parsers of YAML 1.1 read those
 /// as numbers, so they need quotes.
 fn is_sexagesimal(text: &str) -> bool {
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let unsigned = text.trim_prefix(['-', '+']);
     if !unsigned.starts_with(|c: char| c.is_ascii_digit()) {
         return false;
     }
@@ -310,7 +310,7 @@ pub(super) fn write_literal(out: &mut String, text: &str, indent: usize) {
         _ => out.push('+'),
     }
 
-    for line in text.strip_suffix('\n').unwrap_or(text).split('\n') {
+    for line in text.trim_suffix('\n').split('\n') {
         out.push('\n');
         if !line.is_empty() {
             push_indent(out, indent);

@@ -120,7 +120,7 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
         let op = MatchOp::from_flags(matcher.is_regex, !matcher.is_negative);
         Matcher::new(op, matcher.name, matcher.value).ok()
     };
-    let pairs = message.labels.chunks_exact(2).filter_map(|pair| Some((pair.first()?, pair.get(1)?)));
+    let pairs = message.labels.as_chunks().0.iter().map(|[name, value]| (name, value));
 
     let query = Query {
         matchers: message.matchers.into_iter().map(matcher).collect::<Option<_>>()?,

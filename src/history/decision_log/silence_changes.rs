@@ -29,7 +29,6 @@ struct Extensions {
 
 impl Decisions {
     /// Returns the callback that records the changes of silences in this log.
-    #[must_use]
     pub fn silence_recorder(&self) -> Recorder {
         let log = self.clone();
         let extensions = Mutex::<Extensions>::default();

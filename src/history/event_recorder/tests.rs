@@ -81,7 +81,7 @@ fn data(event: &Event) -> String {
     let line = record(event.clone()).encode("vm", Schema::V1, Encoding::Json);
     let line = String::from_utf8(line).unwrap();
     let head = "{\"@timestamp\":\"2026-11-24T13:07:57Z\",\"instance\":\"vm\",\"data\":";
-    line.strip_prefix(head).and_then(|rest| rest.strip_suffix('}')).unwrap_or_else(|| panic!("{line}")).to_owned()
+    line.strip_circumfix(head, '}').unwrap_or_else(|| panic!("{line}")).to_owned()
 }
 
 #[test]

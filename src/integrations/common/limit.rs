@@ -161,7 +161,7 @@ impl<'t> Piece<'t> {
 
     /// Returns the tag's name, such as `b` for `<b>` and `/b` for `</b>`. `None` if this piece is not a tag.
     fn tag(&self) -> Option<&'t str> {
-        let inside = self.0.strip_prefix('<')?.strip_suffix('>')?;
+        let inside = self.0.strip_circumfix('<', '>')?;
         inside.split(|c: char| c.is_whitespace()).next()
     }
 }
@@ -212,7 +212,7 @@ fn strict_length(text: &str) -> Option<usize> {
 
 /// Decodes a numeric entity, or one of the four named entities that Telegram knows. Returns `None` for anything else.
 fn decoded(entity: &str) -> Option<char> {
-    match entity.strip_prefix('&')?.strip_suffix(';')? {
+    match entity.strip_circumfix('&', ';')? {
         "lt" => Some('<'),
         "gt" => Some('>'),
         "amp" => Some('&'),

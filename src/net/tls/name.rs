@@ -53,7 +53,7 @@ impl ServerName {
     /// Parses `text` as an IP address or a host name. `None` if it is empty, too long or has control characters.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
-        let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+        let bare = text.strip_circumfix('[', ']').unwrap_or(text);
         let without_zone = bare.split('%').next().unwrap_or(bare);
         if let Ok(address) = without_zone.parse::<IpAddr>() {
             return Some(address.into());

@@ -241,7 +241,6 @@ impl Replica {
 
     /// Returns the encoded silences, log entries or alerts that a peer may lack, according to `kind`. `theirs` is the
     /// summary of hashes that the peer sent for its own state. The iterator encodes each item only when it is reached.
-    #[must_use]
     pub fn missing(&self, kind: Kind, scope: Scope, theirs: &Digest, now: Time) -> Missing<'_> {
         match kind {
             Kind::Silence => {

@@ -7,7 +7,7 @@ use crate::go::text;
 
 /// Returns the value of a string literal in double quotes or backquotes, or `None` if it is invalid.
 pub fn unquote(literal: &str) -> Option<String> {
-    if let Some(raw) = literal.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
+    if let Some(raw) = literal.strip_circumfix('`', '`') {
         // Go drops carriage returns from raw strings.
         return Some(raw.replace('\r', ""));
     }
@@ -65,7 +65,7 @@ fn set_float(number: &mut Number, float: f64) {
 }
 
 fn character(literal: &str) -> Option<u32> {
-    let inner = literal.strip_prefix('\'')?.strip_suffix('\'')?;
+    let inner = literal.strip_circumfix('\'', '\'')?;
     let mut chars = inner.chars();
     match (chars.next()?, chars.next()) {
         ('\'', _) | ('\\', None) => None,

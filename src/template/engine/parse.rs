@@ -539,7 +539,7 @@ impl Parser<'_> {
 }
 
 fn field_name(token: &str) -> Arc<str> {
-    Arc::from(token.strip_prefix('.').unwrap_or(token))
+    Arc::from(token.trim_prefix('.'))
 }
 
 /// Formats `token` for an error message: a keyword in angle brackets, and any other token quoted and truncated.

@@ -54,7 +54,7 @@ fn without_fraction(text: &str) -> &str {
         return text;
     };
 
-    let unsigned = before.strip_prefix(['+', '-']).unwrap_or(before);
+    let unsigned = before.trim_prefix(['+', '-']);
     let is_decimal = unsigned.bytes().chain(after.bytes()).all(|byte| byte.is_ascii_digit());
     if is_decimal { before } else { text }
 }

@@ -139,7 +139,7 @@ impl<'p> Endpoint<'p> {
     /// Returns the endpoint of `path`, or `None` for an unknown path. `path` is the part after `/api/v2`, still
     /// percent-encoded. One trailing slash is ignored.
     fn of(path: &'p str) -> Option<Self> {
-        match path.strip_suffix('/').unwrap_or(path) {
+        match path.trim_suffix('/') {
             "/status" => Some(Endpoint::Status),
             "/receivers" => Some(Endpoint::Receivers),
             "/alerts" => Some(Endpoint::Alerts),
@@ -150,7 +150,7 @@ impl<'p> Endpoint<'p> {
             "/carillon/timeline" => Some(Endpoint::Timeline),
             "/carillon/reachability" => Some(Endpoint::Reachability),
             path => {
-                let of_receiver = path.strip_prefix("/carillon/receivers/").and_then(|rest| rest.strip_suffix("/test"));
+                let of_receiver = path.strip_circumfix("/carillon/receivers/", "/test");
                 if let Some(name) = of_receiver {
                     return (!name.is_empty() && !name.contains('/')).then_some(Endpoint::ReceiverTest(name));
                 }

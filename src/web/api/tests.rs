@@ -34,7 +34,7 @@ async fn ask(api: &Arc<Api>, method: &str, path: &str, body: &str) -> (u16, Stri
 
 async fn answer(api: &Arc<Api>, request: Request<Full<Bytes>>) -> Answer {
     let full_path = request.uri().path().to_owned();
-    let path = full_path.strip_prefix("/api/v2").unwrap_or(&full_path).to_owned();
+    let path = full_path.trim_prefix("/api/v2").to_owned();
     api.handle(&path, &full_path, request).await
 }
 

@@ -26,7 +26,7 @@ impl Default for FormReader {
 impl FormReader {
     /// Reads the fields of a posted form; other methods have none. The error is the response to a body that is too
     /// large, unreadable or late.
-    pub async fn read<B>(&self, method: &Method, body: B) -> Result<Pairs, Answer>
+    pub async fn read<B>(&self, method: &Method, body: B) -> Result<Pairs, Box<Answer>>
     where
         B: HttpBody<Data = Bytes>,
     {
@@ -38,12 +38,12 @@ impl FormReader {
             Ok(read) => read,
             Err(_) => {
                 let text = format!("The form did not arrive within {} s.", BODY_TIME.as_secs());
-                Err(plain(StatusCode::REQUEST_TIMEOUT, &text))
+                Err(plain(StatusCode::REQUEST_TIMEOUT, &text).into())
             }
         }
     }
 
-    async fn read_pairs<B>(&self, body: B) -> Result<Pairs, Answer>
+    async fn read_pairs<B>(&self, body: B) -> Result<Pairs, Box<Answer>>
     where
         B: HttpBody<Data = Bytes>,
     {
@@ -53,10 +53,10 @@ impl FormReader {
         let mut body = std::pin::pin!(body);
         let mut bytes = Vec::new();
         while let Some(frame) = std::future::poll_fn(|cx| body.as_mut().poll_frame(cx)).await {
-            let Ok(frame) = frame else { return Err(refused()) };
+            let Ok(frame) = frame else { return Err(refused().into()) };
             let Ok(data) = frame.into_data() else { continue };
             if bytes.len() + data.len() > FORM_BYTES_MAX {
-                return Err(refused());
+                return Err(refused().into());
             }
             bytes.extend_from_slice(&data);
         }

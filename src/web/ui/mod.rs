@@ -170,7 +170,7 @@ impl Ui {
         let secret = known.unwrap_or_else(|| Secret::new(&self.random));
         let form = match self.forms.read(&parts.method, body).await {
             Ok(form) => form,
-            Err(answer) => return answer,
+            Err(answer) => return *answer,
         };
 
         let query = Pairs::parse(parts.uri.query().unwrap_or_default().as_bytes());

@@ -82,7 +82,7 @@ impl<'p> Endpoint<'p> {
     /// Returns the endpoint whose form posts to `path` below `/api/v2`. This is the inverse of [`Endpoint::form_path`].
     #[must_use]
     pub fn of_form(path: &'p str) -> Option<Self> {
-        let endpoint = match path.strip_prefix("/silence/").and_then(|rest| rest.strip_suffix("/expire")) {
+        let endpoint = match path.strip_circumfix("/silence/", "/expire") {
             Some("selected") => Endpoint::ExpireSilences,
             Some(id) if is_segment(id) => Endpoint::ExpireSilence(id),
             _ => Self::of(path)?,
@@ -233,7 +233,7 @@ mod tests {
     fn every_form_that_changes_silences_posts_below_the_api() {
         for page in ["new", "expire", "restore", "acknowledge", "7/edit", "7/expire", "7/extend", "7/skip"] {
             let action = form_action(&format!("../silences/{page}?id=1"));
-            let path = action.strip_prefix("../api/v2").and_then(|rest| rest.strip_suffix("?id=1")).unwrap();
+            let path = action.strip_circumfix("../api/v2", "?id=1").unwrap();
             assert!(path.starts_with(if page.ends_with("expire") { "/silence/" } else { "/silences/" }), "{action}");
             assert_eq!(Endpoint::of_form(path), Endpoint::of(&format!("/silences/{page}")));
         }

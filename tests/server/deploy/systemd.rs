@@ -18,7 +18,7 @@ fn unit() -> BTreeMap<(String, String), Vec<String>> {
     let mut settings: BTreeMap<_, Vec<String>> = BTreeMap::new();
     let mut section = String::new();
     for line in read("systemd/carillon.service").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
+        if let Some(name) = line.strip_circumfix('[', ']') {
             section = name.to_owned();
         } else {
             let (key, value) = line.split_once('=').unwrap_or_else(|| panic!("{line}"));

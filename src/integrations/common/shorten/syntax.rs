@@ -99,7 +99,7 @@ impl Syntax {
         let mut reader = Reader::up_to(self, text, start);
         // Markup that closes right at `start` is not reopened, because it would be empty.
         while let Some(piece) = reader.piece() {
-            let name = piece.strip_prefix("</").and_then(|tag| tag.strip_suffix('>')).unwrap_or(piece);
+            let name = piece.strip_circumfix("</", '>').unwrap_or(piece);
             let is_end = !piece.starts_with(char::is_alphanumeric) && reader.close(name);
             if !is_end && piece != "\n" {
                 break;

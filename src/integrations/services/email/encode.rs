@@ -74,7 +74,7 @@ fn push_mailbox(out: &mut String, mailbox: &str) {
     if name.is_ascii() {
         out.push_str(name);
     } else {
-        let bare = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')).unwrap_or(name);
+        let bare = name.strip_circumfix('"', '"').unwrap_or(name);
         out.push_str(&encoded_words(bare));
     }
     out.extend([if name.is_empty() { "<" } else { " <" }, address.trim_end()]);
@@ -249,8 +249,7 @@ mod tests {
 
     /// Decodes a header value that consists of encoded-words, as a mail client does.
     fn decoded(value: &str) -> String {
-        let words: String =
-            value.split(' ').map(|w| w.strip_prefix(WORD_OPEN).unwrap().strip_suffix(WORD_CLOSE).unwrap()).collect();
+        let words: String = value.split(' ').map(|w| w.strip_circumfix(WORD_OPEN, WORD_CLOSE).unwrap()).collect();
         String::from_utf8(unquoted(&words.replace('_', " "))).unwrap()
     }
 

@@ -34,7 +34,7 @@ impl Replies {
             match byte {
                 b'\n' => {
                     let line = std::mem::take(&mut self.line);
-                    self.add_line(line.strip_suffix(b"\r").unwrap_or(&line));
+                    self.add_line(line.trim_suffix(b"\r"));
                 }
                 byte => self.line.push(if byte.is_ascii() { *byte } else { b'?' }),
             }

@@ -85,7 +85,7 @@ fn without_comment(value: &str) -> &str {
 
 /// Removes the quotes around `value`, unless they belong to two words, as in a command with quoted arguments.
 fn unquoted(value: &str) -> &str {
-    let inside = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote).filter(|inner| !inner.contains(quote));
+    let inside = |quote: char| value.strip_circumfix(quote, quote).filter(|inner| !inner.contains(quote));
     inside('"').or_else(|| inside('\'')).unwrap_or(value)
 }
 

@@ -218,7 +218,7 @@ impl Session {
                 self.record(&mail);
                 return Ok(());
             }
-            mail.push_str(line.strip_prefix('.').unwrap_or(&line));
+            mail.push_str(line.trim_prefix('.'));
         }
     }
 }
