@@ -17,7 +17,7 @@ jobs:
   checks:
     runs-on: ubuntu-latest
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size=1g
     timeout-minutes: 60
     steps:

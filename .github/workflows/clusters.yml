@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-latest
     # They make namespaces, TUN devices and file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
     timeout-minutes: 120
     steps:

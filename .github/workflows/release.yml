@@ -28,7 +28,7 @@ jobs:
     runs-on: ubuntu-latest
     # The packages need the C library of the oldest Debian that they are for, and buildah needs to mount.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     timeout-minutes: 240
     env:
@@ -62,7 +62,7 @@ jobs:
         machine: [ubuntu-latest, ubuntu-24.04-arm]
     runs-on: ${{ matrix.machine }}
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     timeout-minutes: 60
     steps:
@@ -80,7 +80,7 @@ jobs:
     needs: [checks, simulations, upgrade, table, shipped]
     runs-on: ubuntu-latest
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     timeout-minutes: 30
     permissions:

@@ -12,7 +12,7 @@ jobs:
     runs-on: ubuntu-latest
     # The cases make network namespaces, file systems and cgroups.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged --shm-size=1g
     timeout-minutes: 120
     steps:

@@ -3,7 +3,7 @@
 # Paths, entry point, arguments, user and port are those of the well-known Alertmanager image, so that it can take
 # its place: /bin/alertmanager, /bin/amtool, /etc/alertmanager/alertmanager.yml, /alertmanager, nobody, 9093.
 
-FROM docker.io/library/rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 # For --version, both optional. The context has no .git: without a commit, a hash of the sources is shown.

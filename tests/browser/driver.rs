@@ -621,7 +621,7 @@ fn exchange(address: &str, method: &str, path: &str, body: &str, limit: Duration
 }
 
 /// The version is pinned, because a new rule would fail a commit that has passed.
-const AXE_PACKAGE: &str = "axe-core@4.14.1";
+const AXE_PACKAGE: &str = "axe-core@4.14.2";
 
 /// The accessibility checker: axe-core's script, from the file that `CARILLON_AXE` names, or by npm into a folder that
 /// is thrown away. `None`, and a message, where neither works.
