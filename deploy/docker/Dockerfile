@@ -30,7 +30,6 @@ COPY config/minimal.yml /etc/alertmanager/alertmanager.yml
 # Group 0 may write too: some platforms choose the user at random, in that group.
 RUN mkdir -p /alertmanager && chown 65534:0 /alertmanager && chmod 0775 /alertmanager
 RUN mkdir -p /etc/amtool && echo 'alertmanager.url: http://localhost:9093' > /etc/amtool/config.yml
-ENV MIMALLOC_ALLOW_THP=0
 USER 65534:65534
 WORKDIR /alertmanager
 VOLUME ["/alertmanager"]

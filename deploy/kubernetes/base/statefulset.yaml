@@ -60,8 +60,6 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['carillon/route-prefix']
-            - name: MIMALLOC_ALLOW_THP
-              value: "0"
           ports:
             - name: web
               containerPort: 9093
