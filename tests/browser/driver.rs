@@ -461,6 +461,7 @@ impl Window<'_> {
     }
 
     fn try_click(&self, element: &Element) -> Result<Value, Value> {
+        self.wait_for_paint();
         // The driver's pointer jumps, and sooner than a person's. A page takes that for the rest of a double click.
         let script = "arguments[0].scrollIntoView({block: 'center'});
             for (const clientX of [0, 99]) document.dispatchEvent(new PointerEvent('pointermove', {pointerType: 'mouse', clientX}))";
@@ -495,7 +496,7 @@ impl Window<'_> {
         self.call("POST", &format!("/element/{}/clear", element.id), &json!({}));
     }
 
-    /// Chromium drops input that comes before the first paint.
+    /// Chromium drops input that comes before the first paint, and until then the page's script may not have run.
     fn wait_for_paint(&self) {
         wait_for("the page is painted", LIMIT, || {
             self.run("return performance.getEntriesByType('paint').length > 0", &[])
