@@ -25,7 +25,7 @@ const SCRIPTED: [(&str, i64); 9] = [
     ("format-7-271f3b4b", 1_799_124_574),
     ("format-7-3479bf7f", 1_799_140_100),
     ("format-7-4f811220", 1_799_212_178),
-    ("format-7-0.10.0", 1_799_212_390),
+    ("format-7-0.10.0", 1_799_404_121),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -169,7 +169,7 @@ fn recorded_decisions_are_counted() {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2027-01-07T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-09T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=notified"));
