@@ -13,8 +13,8 @@ pub use crate::go::url::escape_segment;
 /// The minimum length at which a URL's path segment or query value is treated as a secret token, and redacted from
 /// errors. Shorter ones are assumed to be ordinary words.
 const TOKEN_BYTES_MIN: usize = 16;
-/// The minimum length at which the last segment of a secret URL's path is treated as a token, if it has a digit.
-const LAST_SEGMENT_BYTES_MIN: usize = 8;
+/// The minimum length at which a segment of a secret URL's path is a secret, whether it is a token or a word.
+const SECRET_SEGMENT_BYTES_MIN: usize = 8;
 
 /// Inserts `path`, which must be escaped already, between the path and the query of the URL `base`. Repeated slashes
 /// are collapsed.
@@ -53,8 +53,8 @@ pub fn host(url: &str) -> &str {
     Parts::split(url).host.unwrap_or_default()
 }
 
-/// Returns the strings that must be redacted from errors to keep `url` secret: its [`tokens`], its whole path, a last
-/// segment that looks like a short token, and each value of its query but `true` and `false`.
+/// Returns the strings that must be redacted from errors to keep `url` secret: its [`tokens`], its whole path, each
+/// long segment of that path, and each value of its query but `true` and `false`.
 #[must_use]
 pub fn secrets(url: &str) -> Vec<String> {
     let (_, rest) = authority_and_rest(url);
@@ -63,11 +63,10 @@ pub fn secrets(url: &str) -> Vec<String> {
     let sent = escape_path_and_query(rest, None);
     let (path, query) = sent.split_once('?').unwrap_or((&sent, ""));
     let values = query.split('&').map(|parameter| parameter.split_once('=').map_or(parameter, |(_, value)| value));
-
-    let last_segment = path.trim_end_matches('/').rsplit('/').next().filter(|segment| is_short_token(segment));
+    let segments = path.split('/').filter(|segment| segment.len() >= SECRET_SEGMENT_BYTES_MIN);
 
     let mut secrets = tokens(url);
-    for part in values.chain([path]).chain(last_segment) {
+    for part in values.chain([path]).chain(segments) {
         secrets.push(part.to_owned());
         secrets.push(percent_decode_str(part).decode_utf8_lossy().into_owned());
     }
@@ -78,12 +77,6 @@ pub fn secrets(url: &str) -> Vec<String> {
     // Nearly every answer in JSON has one of these words.
     secrets.retain(|secret| !["", "true", "false"].contains(&secret.as_str()));
     secrets
-}
-
-fn is_short_token(segment: &str) -> bool {
-    // The digits of an escape such as `%20` do not make a word a token.
-    let decoded: Vec<u8> = percent_decode_str(segment).collect();
-    decoded.len() >= LAST_SEGMENT_BYTES_MIN && decoded.iter().any(u8::is_ascii_digit)
 }
 
 /// Returns the strings to redact from errors even if `url` is no secret: the whole URL, a long path with the query, its
@@ -176,14 +169,16 @@ mod tests {
     }
 
     #[test]
-    fn a_last_segment_is_a_secret_if_it_has_eight_bytes_and_a_digit() {
+    fn each_segment_of_eight_bytes_is_a_secret() {
         for (rest, part, is_secret) in [
             ("/team/k7QxmZpw", "k7QxmZpw", true),
             ("/team/k7QxmZpw/?a=b#c", "k7QxmZpw", true),
             ("/team/k7QxmZp", "k7QxmZp", false),
-            ("/team/messages", "messages", false),
-            ("/team/our alerts", "our alerts", false),
-            ("/k7QxmZpw/team", "k7QxmZpw", false),
+            ("/team/kQxmZpwR", "kQxmZpwR", true),
+            ("/team/our alerts", "our alerts", true),
+            ("/team/our alerts", "our%20alerts", true),
+            ("/k7QxmZpw/team", "k7QxmZpw", true),
+            ("/k7QxmZpw/team", "team", false),
         ] {
             assert_eq!(secrets(&format!("https://h{rest}")).contains(&part.to_owned()), is_secret, "{rest}");
         }
