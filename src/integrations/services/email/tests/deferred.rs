@@ -135,11 +135,18 @@ async fn each_address_gets_the_same_mail_once_when_its_deferral_ends_whatever_th
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_552_to_a_recipient_defers_it_unless_its_status_is_about_the_mailbox() {
+async fn a_552_to_a_recipient_defers_it_only_if_it_is_temporary_or_about_the_number_of_recipients() {
     for (reply, offers) in [
         ("552 Too many recipients", &["abc!", "c!"][..]),
         ("552 5.5.3 Too many recipients", &["abc!", "c!"]),
+        ("552 TOO MANY RECIPIENTS", &["abc!", "c!"]),
+        ("552 sorry, no more (#5.5.3)", &["abc!", "c!"]),
+        ("552 4.2.2 Mailbox full", &["abc!", "c!"]),
         ("552 5.2.2 Mailbox full", &["abc!"]),
+        ("552 Mailbox is full", &["abc!"]),
+        ("552 Recipient address rejected by 4.3.2.1: over quota", &["abc!"]),
+        ("552 5.3.4 Too big for these recipients", &["abc!"]),
+        ("552 5.7.1 Refused", &["abc!"]),
     ] {
         let office = Office::new(&[(TO_C, reply)]).await;
         office.notify().await.unwrap();
