@@ -91,7 +91,7 @@ fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
         (&["--no-silences.send-resolved"][..], 1, 0, "waits for the silence"),
         (&[], 1, 0, "is due by the next flush"),
         (&[], 1, 5, "is silenced and has only expired"),
-        (&[], 2, 0, "it does not close its group"),
+        (&[], 2, 0, "it does not close its group. It is due at"),
     ] {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook, 0));

@@ -9,7 +9,7 @@ use crate::{
     },
     base::{
         clock::{self, Time},
-        durations::{CLOCK_ERROR, HOLD, NETWORK_DELAY},
+        durations::{CLOCK_ERROR, HOLD, NETWORK_DELAY, SILENCED_END_WAIT},
     },
     state::nflog::{AlertHash, End, Fired, History, LastStatus, NodeHash, Resolved},
 };
@@ -22,7 +22,7 @@ pub enum Muting {
     /// silence that mutes an alert only while it fires.
     Acknowledged(Time),
     /// The alert is silenced, but `--silences.send-resolved` lets its resolution through. That causes a message only if
-    /// it closes the group.
+    /// it closes the group, or has waited for [`SILENCED_END_WAIT`].
     UntilResolved,
     /// Only a time interval of the route mutes the alert.
     Interval,
@@ -109,6 +109,12 @@ impl AlertSnapshot {
     #[must_use]
     pub fn passes_silences_from(&self) -> Time {
         if self.phase == Phase::Expired { self.ends_at + HOLD } else { Time::MIN_UTC }
+    }
+
+    /// Returns the time from which the alert's silenced resolution causes a message although it closes no group.
+    #[must_use]
+    pub fn silenced_end_due_at(&self) -> Time {
+        self.ends_at.max(self.updated_at).checked_add_signed(SILENCED_END_WAIT).unwrap_or(Time::MAX_UTC)
     }
 
     /// Returns the record of the alert's resolution for the notification log. The recorded end is never before the

@@ -299,6 +299,13 @@ impl Alerts {
         self.read().entries.get(&fingerprint).map(Arc::clone)
     }
 
+    /// Whether the store has the alert that the notification log calls `hash`, be it firing or resolved.
+    #[must_use]
+    pub fn has(&self, hash: AlertHash) -> bool {
+        let known = self.read().hashes.as_ref().map(|hashes| hashes.contains(&hash));
+        known.unwrap_or_else(|| self.write().index_hashes().contains(&hash))
+    }
+
     /// Every alert, resolved ones included, in no particular order.
     #[must_use]
     pub fn snapshot(&self) -> Vec<Arc<Entry>> {

@@ -1,7 +1,10 @@
 //! The data behind the alert store's lock: the alerts by fingerprint, the limits on their number and memory, and what
 //! is remembered of removed alerts.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use chrono::TimeDelta;
 
@@ -23,6 +26,7 @@ use crate::{
         durations::LATER_POST,
         shrink::shrink,
     },
+    state::nflog::AlertHash,
 };
 
 /// After a new alert finds the memory budget full or nearly full, memory counts as short for this long. During that
@@ -32,6 +36,9 @@ const CROWDED_FOR: TimeDelta = TimeDelta::hours(1);
 #[derive(Debug)]
 pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
+    /// The notification log's hashes of `entries`. Only a node that has just started asks for them, so they are kept
+    /// from the first question until the next garbage collection.
+    pub hashes: Option<HashSet<AlertHash>>,
     limiter: Limiter,
     eviction_candidates: EvictionCandidates,
     pub tombstones: Tombstones,
@@ -58,6 +65,7 @@ impl Table {
     pub fn new(config: AlertsConfig) -> Self {
         Table {
             entries: FingerprintMap::default(),
+            hashes: None,
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::within(config.memory_max),
             eviction_candidates: EvictionCandidates::default(),
@@ -71,6 +79,10 @@ impl Table {
             full_at: None,
             crowded_at: None,
         }
+    }
+
+    pub fn index_hashes(&mut self) -> &HashSet<AlertHash> {
+        self.hashes.get_or_insert_with(|| self.entries.values().map(|entry| AlertHash::of(entry.labels())).collect())
     }
 
     /// Prefetches the entries and annotations that refreshing the alerts in `batch` will read.
@@ -206,6 +218,9 @@ impl Table {
 
         self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
+        if let Some(hashes) = &mut self.hashes {
+            hashes.insert(AlertHash::of(entry.labels()));
+        }
     }
 
     /// Whether a new alert found the memory budget full or nearly full within the last [`CROWDED_FOR`].
@@ -273,6 +288,9 @@ impl Table {
     /// Removes an alert to free memory. If it is firing, Prometheus will post it again.
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
+        if let Some(hashes) = &mut self.hashes {
+            hashes.remove(&AlertHash::of(entry.labels()));
+        }
         self.limiter.forget(entry.name(), fingerprint);
         self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());
 
@@ -311,6 +329,7 @@ impl Table {
             self.budget.retain(name, bytes, |alert| self.entries.contains_key(alert));
         }
 
+        self.hashes = None;
         self.is_routed &= self.is_crowded(now);
         self.eviction_candidates = EvictionCandidates::default();
         self.tombstones.expire(now);

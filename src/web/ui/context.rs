@@ -21,6 +21,7 @@ use crate::{
     pipeline::dispatch::Dispatcher,
     state::{
         alert_store::Usage,
+        nflog::AlertHash,
         silence::{Silence, Silences},
     },
     web::{
@@ -109,6 +110,11 @@ impl<'a> Context<'a> {
     /// Returns all alerts in the store, including resolved ones that are not yet garbage-collected.
     pub fn stored_alerts(&self) -> Vec<Arc<Entry>> {
         self.handles.alerts.snapshot()
+    }
+
+    /// Whether the store has the alert that the notification log calls `hash`.
+    pub fn has_alert(&self, hash: AlertHash) -> bool {
+        self.handles.alerts.has(hash)
     }
 
     pub fn stored_alert(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {

@@ -5,6 +5,7 @@ mod delivery;
 mod fixtures;
 mod lifecycle;
 mod memory;
+mod moved_alerts;
 mod new_alerts;
 mod orphaned;
 mod pacing;

@@ -2,7 +2,7 @@
 
 use super::{
     fixtures::silence,
-    world::{Setup, World},
+    world::{Received, Setup, World},
 };
 
 fn world() -> World {
@@ -166,4 +166,53 @@ async fn a_silenced_end_beside_a_firing_alert_is_listed_by_the_next_message() {
         w.at(150.0).await;
         assert_eq!(w.hook(0).accepted()[1..], [second]);
     }
+}
+
+const DAY: f64 = 86_400.0;
+
+/// Returns a world that has notified `a` and `b`, and flushes every hour. The `silenced` alerts are so for a week.
+async fn silenced_for_a_week(silenced: &str) -> World {
+    let setup =
+        Setup { silences_send_resolved: true, resolve_timeout: 9.0 * DAY, ..Setup::new(0.0, 3600.0, 9.0 * DAY) };
+    let w = World::new(setup);
+    w.fire(&["a", "b"]);
+    w.at(1.0).await;
+    silence(&w.silences, silenced, w.time(7.0 * DAY)).await;
+    w
+}
+
+/// Returns the hour and the text of each message after the first.
+fn later_messages(w: &World) -> Vec<(f64, String)> {
+    let text = |one: &Received| format!("{} / {}", one.firing.join(" "), one.resolved.join(" "));
+    w.hook(0).requests()[1..].iter().map(|one| ((one.at / 3600.0).floor(), text(one))).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_end_beside_a_firing_alert_is_due_after_a_day() {
+    let w = silenced_for_a_week("alertname=a").await;
+    w.resolve(&["a"]);
+
+    w.hop(50).await;
+    assert_eq!(later_messages(&w), [(25.0, "b / a".to_owned())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_end_of_a_closed_group_is_due_after_a_day() {
+    let w = silenced_for_a_week("alertname=a").await;
+    w.resolve(&["b"]);
+    w.hop(2).await;
+    w.resolve(&["a"]);
+
+    w.hop(50).await;
+    assert_eq!(later_messages(&w), [(1.0, " / b".to_owned()), (27.0, " / a".to_owned())]);
+    assert_eq!(w.groups(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silenced_end_does_not_close_the_incident_of_a_silenced_alert_after_a_day() {
+    let w = silenced_for_a_week("alertname=~a|b").await;
+    w.resolve(&["a"]);
+
+    w.hop(50).await;
+    assert_eq!(later_messages(&w), []);
 }

@@ -10,7 +10,7 @@ use crate::{
         decision_log::{Answered, Why},
         merged::{Gap, What},
     },
-    pipeline::{dispatch::GroupSnapshot, notify::dedup::has_firing_outside},
+    pipeline::{dispatch::GroupSnapshot, notify::dedup::lacks_a_firing},
     state::nflog::{AlertHash, LogEntry},
     web::ui::{
         html::{Html, Icon, Shown, html, listing, tag},
@@ -41,8 +41,8 @@ impl Explanation<'_> {
             texts.insert(
                 0,
                 html!(
-                    "This node has just started, and the group lacks another alert that was notified as firing. So it \
-                     does not close the incident before {}, unless it gets that alert’s end.",
+                    "This node has just started, and lacks another alert of the group that was notified as firing. So \
+                     it does not close the incident before {}, unless it gets that alert’s end.",
                     self.request.time.clock(until)
                 ),
             );
@@ -81,8 +81,8 @@ impl Explanation<'_> {
         let own = AlertHash::of(self.labels);
 
         let waits = |group: &GroupSnapshot| {
-            let members = || group.entries.iter().map(|entry| AlertHash::of(entry.labels()));
-            let lacks = |entry: &LogEntry| entry.has_as_firing(own) && has_firing_outside(entry, members());
+            let lacks =
+                |entry: &LogEntry| entry.has_as_firing(own) && lacks_a_firing(entry, |alert| self.cx.has_alert(alert));
             let logs = self.dispatcher.log_entries(group);
             logs.iter().any(|log| log.send_resolved && log.entry.as_deref().is_some_and(lacks))
         };

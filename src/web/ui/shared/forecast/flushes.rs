@@ -20,9 +20,11 @@ pub struct Member {
     /// affect when the group's notifications are sent.
     pub is_wanted: bool,
     pub is_resolved: bool,
-    /// From when a notification lists this resolved alert although it is silenced; `None` if none does. A silenced
-    /// resolution causes a notification only to close the group, and that moves no firing alert's notification.
+    /// From when a notification lists this resolved alert although it is silenced; `None` if none does.
     pub passes_silences_from: Option<Time>,
+    /// From when this resolved alert causes a notification although it is silenced; `None` if it never does. Earlier it
+    /// causes one only to close the group, and that moves no firing alert's notification.
+    pub due_despite_silences_from: Option<Time>,
     pub silences: Vec<Window>,
     /// When the alert was last notified, or `None` if the last notification did not include it.
     pub notified: Option<Time>,
@@ -84,7 +86,7 @@ impl Flushes<'_> {
         for _ in 0..STEPS_MAX {
             let unmuted = (self.unmuted_from)(at)?;
             let is_due = member.is_due_at(at, self.group_interval);
-            let until = match member.silenced_until(at) {
+            let until = match member.held_until(at) {
                 _ if unmuted > at => unmuted,
                 Some(end) => end,
                 None if is_due || self.repeat_at <= at => {
@@ -121,6 +123,12 @@ impl Member {
         active.map(|silence| silence.ends_at).max()
     }
 
+    /// Returns until when silences keep this alert from causing a notification; `None` if they do not at `at`.
+    fn held_until(&self, at: Time) -> Option<Time> {
+        let until = self.silenced_until(at)?.min(self.due_despite_silences_from.unwrap_or(Time::MAX_UTC));
+        (at < until).then_some(until)
+    }
+
     fn is_sent_at(&self, at: Time) -> bool {
         let passes = self.passes_silences_from.is_some_and(|from| from <= at) || self.silenced_until(at).is_none();
         passes && (self.notified.is_some() || self.unconfirmed_until <= Some(at))
@@ -153,6 +161,7 @@ mod tests {
             is_wanted: true,
             is_resolved: false,
             passes_silences_from: None,
+            due_despite_silences_from: None,
             silences,
             notified: Some(at(20)),
             unconfirmed_until: None,
@@ -192,6 +201,22 @@ mod tests {
         assert_eq!(first(vec![other(end(0, 500)), silenced(0, 0)]), Some(at(120)));
         assert_eq!(first(vec![end(0, 90), other(silenced(24, 60))]), Some(at(60)));
         assert_eq!(first(vec![end(70, 90), other(silenced(24, 60))]), Some(at(90)));
+    }
+
+    #[test]
+    fn a_silenced_resolution_that_has_waited_long_enough_causes_a_notification() {
+        let end = |due_from| Member {
+            is_wanted: false,
+            is_resolved: true,
+            passes_silences_from: Some(at(0)),
+            due_despite_silences_from: Some(at(due_from)),
+            notified: None,
+            ..silenced(0, 90)
+        };
+
+        assert_eq!(first(vec![end(0), silenced(0, 0)]), Some(at(25)));
+        assert_eq!(first(vec![end(52), silenced(0, 0)]), Some(at(55)));
+        assert_eq!(first(vec![end(100), silenced(0, 0)]), Some(at(90)));
     }
 
     #[test]
