@@ -16,6 +16,8 @@ use crate::{
 
 /// For [`Difference::EndsPassSilences`]: how long an alert that has only expired stays behind a silence.
 const EXPIRY_HELD_FOR: Wall = 15 * 60_000;
+/// For [`Difference::WaitsForLackingAlert`]: within this time after a start, senders have posted all their alerts.
+const ALL_POSTED_WITHIN: Wall = 2 * 60_000;
 
 /// An alert as a sender posts it.
 #[derive(Clone)]
@@ -104,9 +106,21 @@ pub struct Alerts {
     stored: BTreeMap<u64, Stored>,
     /// The alerts that fired before the last restart, and that no sender has resolved since.
     known: BTreeSet<Arc<Labels>>,
+    started_at: Wall,
+    /// All alerts from before the last restart, which Carillon has on its disk.
+    on_disk: BTreeSet<u64>,
 }
 
 impl Alerts {
+    pub fn new(started_at: Wall) -> Self {
+        Alerts { started_at, ..Alerts::default() }
+    }
+
+    /// Whether the alert is in no group and not on disk, but may still be posted after the start.
+    pub fn may_lack(&self, hash: u64, now: Wall) -> bool {
+        now < self.started_at + ALL_POSTED_WITHIN && !self.by_hash.contains_key(&hash) && !self.on_disk.contains(&hash)
+    }
+
     /// The alert after the post; `None` if that is invalid.
     pub fn put(&mut self, post: &Post, now: Wall, resolve_timeout: Ms) -> Option<Alert> {
         self.posts += 1;
@@ -167,6 +181,9 @@ impl Alerts {
 
     /// Forgets all alerts, but for what the switches keep of them as sources of inhibitions.
     pub fn restart(&mut self, differences: Differences, are_from_scripts: bool, now: Wall) {
+        self.started_at = now;
+        self.on_disk.extend(self.by_hash.keys());
+
         let stored = std::mem::take(&mut self.stored).into_values().map(|stored| stored.alert);
         let all = stored.chain(std::mem::take(&mut self.by_hash).into_values());
         let unresolved = all.filter(|alert| alert.posted_at < alert.ends_at);

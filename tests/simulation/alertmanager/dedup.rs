@@ -7,8 +7,10 @@ use super::{
     Alert, Alertmanager,
     Difference::{
         CurrentContent, EndOnce, EndsPassSilences, NewFiring, ReminderAfterSilence, RepeatOnTime, ResolvedAfterMute,
+        SilencedEndIsDue, WaitsForLackingAlert,
     },
     Differences, State,
+    alerts::Alerts,
     differences::Notified,
     flush::{Batch, Flush},
     records::{Entry, Records},
@@ -19,6 +21,8 @@ use crate::{process::Wall, scenario::Ms};
 const ON_TIME: Wall = 5000;
 /// For [`ReminderAfterSilence`].
 const REMINDS_WITHIN: Wall = 3_600_000;
+/// For [`SilencedEndIsDue`].
+const SILENCED_END_WAITS: Wall = 24 * 3_600_000;
 
 /// What has to be sent, and why.
 #[derive(Clone)]
@@ -39,7 +43,7 @@ pub enum Attempt<'a> {
 impl Alertmanager {
     /// Compares the batch with the log. `None` if there is nothing to send.
     pub(super) fn dedup(&self, flush: &Flush<'_>, index: usize, batch: Batch, attempt: Attempt<'_>) -> Option<Due> {
-        let State { records, notified, groups, .. } = &mut *self.state.lock();
+        let State { records, notified, groups, alerts, .. } = &mut *self.state.lock();
         let mut comparison = Comparison {
             flush,
             index,
@@ -62,6 +66,13 @@ impl Alertmanager {
             if firing.any(|alert| comparison.keeps_incident_open(alert, &batch)) {
                 return None;
             }
+        }
+
+        if comparison.waits_for_lacking_alert(&batch, alerts) {
+            // The group keeps the ends for a later flush, as it does under a mute.
+            let awaited = batch.iter().filter(|(alert, _)| has_as_firing(comparison.logged, alert));
+            comparison.notified.open.extend(awaited.map(|(alert, _)| (alert.hash, comparison.now)));
+            return None;
         }
 
         let reason = comparison.alertmanagers_reason(&batch).or_else(|| comparison.added_reason(&batch))?;
@@ -129,7 +140,7 @@ impl Comparison<'_> {
     }
 
     /// Whether the alert is in the batch only because ends pass silences. Such an end causes a message only if it
-    /// closes the group.
+    /// closes the group, or for [`SilencedEndIsDue`].
     fn passes_silence(&self, alert: &Alert) -> bool {
         let is_exempt = matches!(self.attempt, Attempt::Retry { unsilenced } if unsilenced.contains(&alert.hash));
         self.differences.has(EndsPassSilences) && !is_exempt && self.records.is_silenced(&alert.labels, self.now)
@@ -138,6 +149,13 @@ impl Comparison<'_> {
     /// For [`EndsPassSilences`]: whether a muted alert that fires holds back a message with only these `ends`.
     fn keeps_incident_open(&self, firing: &Alert, ends: &Batch) -> bool {
         self.notified.is_open(firing) && ends.iter().all(|(end, _)| self.passes_silence(end))
+    }
+
+    /// For [`WaitsForLackingAlert`]: whether the batch would close the incident of an alert that is still to be posted.
+    fn waits_for_lacking_alert(&self, batch: &Batch, alerts: &Alerts) -> bool {
+        let closes = self.flush.sends_resolved(self.index) && batch.iter().all(|(_, fires)| !fires);
+        let mut notified = self.logged.into_iter().flat_map(|logged| &logged.firing);
+        self.differences.has(WaitsForLackingAlert) && closes && notified.any(|hash| alerts.may_lack(*hash, self.now))
     }
 
     /// A new firing stays one through the retries of its flush, as it does in Alertmanager's fixed content.
@@ -191,7 +209,8 @@ impl Comparison<'_> {
 
     fn is_awaited_end(&self, alert: &Alert) -> bool {
         let is_awaited = self.flush.sends_resolved(self.index) && self.notified.is_open(alert);
-        self.differences.has(ResolvedAfterMute) && is_awaited && !self.passes_silence(alert)
+        let has_waited = self.differences.has(SilencedEndIsDue) && alert.ends_at + SILENCED_END_WAITS <= self.now;
+        self.differences.has(ResolvedAfterMute) && is_awaited && (has_waited || !self.passes_silence(alert))
     }
 
     /// Whether a silence of at least `group_interval` has ended lately, and after the alert was last notified.

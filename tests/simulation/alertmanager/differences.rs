@@ -26,6 +26,8 @@ pub enum Difference {
     OwnTimes,
     LostLog,
     EndsPassSilences,
+    SilencedEndIsDue,
+    WaitsForLackingAlert,
 }
 
 /// Each switch with the subject of its row in docs/differences.md.
@@ -44,7 +46,12 @@ pub const ROWS: [(Difference, &str); 11] = [
 ];
 
 /// The same for the switches that calm random lives hardly meet. The last four are allowances of `mirror::between`.
-pub const RARE_ROWS: [(Difference, &str); 6] = [
+pub const RARE_ROWS: [(Difference, &str); 8] = [
+    (Difference::SilencedEndIsDue, "notified alert resolves while silenced"),
+    (
+        Difference::WaitsForLackingAlert,
+        "a group's last alert ends just after a start, and another notified alert is missing",
+    ),
     (Difference::NewAlertWhileMuted, "an alert joins a group during its retries, after a time interval has begun"),
     (Difference::GraceInhibits, "inhibition after a restart"),
     (Difference::NoSecondPage, "notified alert is posted with a new start after a restart"),

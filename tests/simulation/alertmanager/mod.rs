@@ -150,7 +150,7 @@ impl Alertmanager {
         let address = setup.cluster.as_ref().map_or(address_of(0), |cluster| cluster.advertised);
         let state = State {
             config: Arc::clone(&setup.config),
-            alerts: alerts::Alerts::default(),
+            alerts: alerts::Alerts::new(wall_of(setup.clock.now())),
             groups: BTreeMap::new(),
             notified: BTreeMap::new(),
             flushed_at: None,

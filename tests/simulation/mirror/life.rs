@@ -105,6 +105,8 @@ pub enum Edition {
     OtherGroups,
     NullRoute,
     NoChat,
+    /// B has a route of its own, which notifies nobody.
+    WithoutB,
 }
 
 impl Edition {
@@ -120,6 +122,11 @@ impl Edition {
             Edition::OtherGroups => route.group_by.push("severity".to_owned()),
             Edition::NullRoute => "nobody".clone_into(&mut route.receiver),
             Edition::NoChat => file.receivers.get_mut("team").expect("it is in each file").truncate(1),
+            Edition::WithoutB => {
+                let matchers = vec![Matcher::equal("alertname", "B")];
+                let own = Route { receiver: "nobody".to_owned(), matchers, ..route.clone() };
+                file.route.routes.insert(0, own);
+            }
         }
         file
     }

@@ -8,6 +8,7 @@ pub mod calls;
 mod causes;
 pub mod compare;
 mod draw;
+mod ends;
 mod life;
 mod play;
 mod silenced_ends;

@@ -3,7 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use carillon::{base::storage::MemoryDisk, cluster::sim::SimNet};
+use carillon::{
+    base::storage::{MemoryDisk, SmallFiles as _},
+    cluster::sim::SimNet,
+};
 
 use super::life::{ALERTS, Edition, Fault, Life, NodeState, Setting, Step};
 use crate::{
@@ -328,7 +331,7 @@ impl<'a> Stage<'a> {
 
         let source = &mut self.sources[alert];
         source.silenced_at = self.now;
-        self.stations[node].silence(&matcher, (self.now, DAY), &source.silence);
+        self.stations[node].silence(&matcher, (self.now, self.now + DAY), &source.silence);
     }
 
     fn end_silence(&mut self, alert: usize) {
@@ -373,6 +376,20 @@ impl<'a> Stage<'a> {
             (Player::Restarted(_), None, _) | (_, None, Fault::StartEmpty) => self.hit(0, fault),
             _ => {}
         }
+    }
+
+    /// Restarts the only node with nothing but the notification log and the silences, as Alertmanager leaves them.
+    pub fn restart_without_alerts(&mut self) {
+        self.hit(0, Fault::Stop);
+        self.wait(2 * BEAT);
+
+        let station = &mut self.stations[0];
+        let old = std::mem::replace(&mut station.disk, MemoryDisk::new());
+        for file in ["nflog", "silences"] {
+            station.disk.set_file(file, old.read(file).expect("it is in memory").expect("a stop writes it"));
+        }
+        self.hit(0, Fault::Start);
+        self.wait(BEAT);
     }
 
     /// Does to the station's process what the fault says.
