@@ -14,7 +14,7 @@ use std::{
 use carillon::{
     app::{self, demo},
     base::{
-        allocator,
+        allocator, blocking,
         clock::{self, Clock},
         logging,
     },
@@ -105,8 +105,11 @@ fn serve(options: Options) -> ExitCode {
 }
 
 fn runtime() -> io::Result<tokio::runtime::Runtime> {
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().enable_all().on_thread_park(allocator::purge_if_asked).build()?;
+    let before_idle = || {
+        blocking::note_idle();
+        allocator::purge_if_asked();
+    };
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().on_thread_park(before_idle).build()?;
     clock::timers_begin();
     Ok(runtime)
 }

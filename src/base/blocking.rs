@@ -6,16 +6,28 @@
 use std::{cell::Cell, sync::LazyLock, time::Duration};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
-use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    task,
+    time::Instant,
+};
+
+use super::clock::Clock;
 
 /// How long a worker thread waits for a lock before another thread takes over its tasks.
 const LOCK_WAIT: Duration = Duration::from_millis(20);
-/// The cost below which `run_metered` treats a computation as too short to delay other tasks, and runs it without
-/// bookkeeping. The unit is a step, which is some nanoseconds of work.
+/// The cost below which `run_metered` treats a computation as too short to delay other tasks by itself, and only counts
+/// it with [`count_short`]. The unit is a step, which is some nanoseconds of work.
 const STEPS_FREE: u64 = 10_000;
 /// How much estimated work a worker thread does in `run_metered` before it hands its other tokio tasks to another
 /// thread. The unit is a step of some nanoseconds, so this is at most about 20 ms.
 const STEPS_BUDGET: u64 = 2_000_000;
+/// The clock is read after this many short computations.
+const SHORT_PER_LOOK: u32 = 256;
+/// How long one task may keep a worker thread busy with short computations.
+const BUSY_MAX: Duration = Duration::from_millis(20);
+/// The time that another thread gets to take over. Without it, this thread would take its tasks back first.
+const TAKE_OVER_TIME: Duration = Duration::from_micros(500);
 
 /// Limits the long computations to one per processor at a time. More would slow down each other and the other tasks.
 static PERMITS: LazyLock<Permits> =
@@ -28,6 +40,10 @@ thread_local! {
     /// The estimated cost of the computations that `run_metered` has run on this thread, in steps of some nanoseconds.
     /// It is reset whenever `run_metered` hands the thread's other tokio tasks to another thread.
     static STEPS: Cell<u64> = const { Cell::new(0) };
+    /// The number of short computations on this thread.
+    static SHORT: Cell<u32> = const { Cell::new(0) };
+    /// The task that was last seen doing short computations on this thread, and since when it has kept the thread busy.
+    static BUSY: Cell<Option<(task::Id, Instant)>> = const { Cell::new(None) };
 }
 
 struct Permits {
@@ -70,7 +86,7 @@ pub fn run<T>(work: impl FnOnce() -> T) -> T {
         return work();
     }
 
-    tokio::task::block_in_place(|| {
+    task::block_in_place(|| {
         let _permit = PERMITS.take();
         work()
     })
@@ -83,6 +99,7 @@ pub fn run<T>(work: impl FnOnce() -> T) -> T {
 /// slow, that thread takes them, and the rest of the caller's loop delays no other task.
 pub fn run_metered<T>(steps: u64, work: impl FnOnce() -> T) -> T {
     if steps < STEPS_FREE {
+        count_short();
         return work();
     }
 
@@ -93,6 +110,39 @@ pub fn run_metered<T>(steps: u64, work: impl FnOnce() -> T) -> T {
 
     STEPS.set(total);
     work()
+}
+
+/// Counts a computation that is short, but may be repeated millions of times, such as comparing a label with a matcher.
+/// Once a task has been at those for [`BUSY_MAX`], another thread takes over the worker's other tasks. One busy worker
+/// can otherwise leave all sockets and timers unpolled.
+#[inline]
+pub fn count_short() {
+    let count = SHORT.get().wrapping_add(1);
+    SHORT.set(count);
+    if count.is_multiple_of(SHORT_PER_LOOK) {
+        hand_over_if_busy();
+    }
+}
+
+#[cold]
+fn hand_over_if_busy() {
+    let Some(task) = task::try_id() else { return };
+    let now = Clock::system().monotonic();
+
+    let since = BUSY.get().filter(|(busy, _)| *busy == task).map_or(now, |(_, since)| since);
+    if now - since < BUSY_MAX {
+        return BUSY.set(Some((task, since)));
+    }
+
+    BUSY.set(None);
+    if is_worker() {
+        task::block_in_place(|| std::thread::sleep(TAKE_OVER_TIME));
+    }
+}
+
+/// Notes that no task keeps this thread busy. The runtime calls this on each worker thread that is about to become idle.
+pub fn note_idle() {
+    BUSY.set(None);
 }
 
 /// Locks a mutex that may be held during a long computation. If the wait gets long, another thread takes over this
@@ -110,7 +160,7 @@ pub fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
 /// Runs `work` while another thread takes over this worker's other tasks. Unlike [`run`], it does not wait for a free
 /// processor, because the caller may hold locks. The runtime's thread pool bounds the number of threads.
 fn hand_over<T>(work: impl FnOnce() -> T) -> T {
-    if is_worker() { tokio::task::block_in_place(work) } else { work() }
+    if is_worker() { task::block_in_place(work) } else { work() }
 }
 
 fn is_worker() -> bool {
@@ -130,6 +180,17 @@ mod tests {
         // The computation ends only when another task runs.
         tokio::spawn(async move { end.send(()) }).await.unwrap().unwrap();
         long.await.unwrap().unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn other_tasks_run_during_many_short_computations() {
+        let (end, ended) = mpsc::channel::<()>();
+        let many = tokio::spawn(async move {
+            tokio::spawn(async move { end.send(()) });
+            // The loop ends only when the other task runs.
+            while run_metered(1, || ended.try_recv().is_err()) {}
+        });
+        many.await.unwrap();
     }
 
     #[test]

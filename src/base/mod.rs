@@ -1,13 +1,13 @@
 //! The foundations that every other module may use: time, random numbers, sockets, metrics, logging and storage.
 //!
 //! [`clock`] and [`random`] are the only sources of time and randomness, so that a simulation can be replayed.
-//! [`pauses`] detects that the process did not run for a while. [`storage`] persists tables of bytes. `blocking` keeps
+//! [`pauses`] detects that the process did not run for a while. [`storage`] persists tables of bytes. [`blocking`] keeps
 //! long computations from stalling the runtime's other tasks, and [`tasks`] detects that an essential task has died.
-//! [`durations`] has the time constants that decide which notifications are sent. [`allocator`] returns freed memory to
-//! the system.
+//! [`durations`] has the time constants that decide which notifications are sent. [`memory_plan`] divides the
+//! memory, and [`allocator`] returns what is free to the system.
 
 pub mod allocator;
-pub(crate) mod blocking;
+pub mod blocking;
 pub mod clock;
 pub mod durations;
 pub(crate) mod encoding;

@@ -15,9 +15,12 @@ pub use typo::MatcherTypo;
 
 use super::Labels;
 pub use crate::go::re2::PatternBudget;
-use crate::go::{
-    re2::{self, RegexError},
-    text::push_quoted,
+use crate::{
+    base::blocking,
+    go::{
+        re2::{self, RegexError},
+        text::push_quoted,
+    },
 };
 
 /// The operator of a matcher. The variants are in the order in which matchers are sorted.
@@ -194,6 +197,7 @@ impl Matcher {
     /// Whether this label value matches.
     #[must_use]
     pub fn matches_value(&self, value: &str) -> bool {
+        blocking::count_short();
         let fits = match &self.pattern {
             Some(pattern) => pattern.is_match(value),
             None => *self.value == *value,
