@@ -17,6 +17,11 @@ thread_local! {
     static ANSWERED: Cell<u64> = const { Cell::new(0) };
 }
 
+/// Makes mimalloc keep freed memory for one second. Its default is four times as long, which raises a storm's peak.
+pub fn configure() {
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_mult, 1);
+}
+
 /// Returns the process's free memory to the operating system at once, except for memory that other threads still own.
 pub fn purge() {
     mimalloc::collect(true);
