@@ -44,7 +44,7 @@ impl Env {
         metrics.alerts_per_alert_limit.set(i64::try_from(options.per_alertname_limit).unwrap_or(i64::MAX));
 
         let memory = Memory::of(&options, machine.memory);
-        metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
+        metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.plan.alerts).unwrap_or(0));
 
         let pacers = Pacers::default();
         let kept_mails = KeptMails::new(Arc::clone(&metrics));

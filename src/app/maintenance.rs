@@ -63,7 +63,6 @@ struct Janitor {
     silences: Arc<Silences>,
     nflog: Arc<Nflog>,
     intake: Intake,
-    memory: Memory,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
     peer: Peer,
@@ -95,7 +94,6 @@ impl Maintenance {
             silences: Arc::clone(&state.silences),
             nflog: Arc::clone(&state.nflog),
             intake: api.intake.clone(),
-            memory: opened.env.memory,
             sweeper,
             peer,
             has_copies: opened.has_copies,
@@ -230,10 +228,13 @@ impl Janitor {
     }
 
     fn follow_limit(&self, memory: Memory) {
-        if memory.alerts != self.alerts.memory_max() {
-            tracing::info!(bytes = memory.alerts, "the memory limit has changed, and so has the memory for alerts");
-            self.alerts.set_memory_max(memory.alerts);
-            self.intake.metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.alerts).unwrap_or(0));
+        if memory.plan.alerts != self.alerts.memory_max() {
+            tracing::info!(
+                bytes = memory.plan.alerts,
+                "the memory limit has changed, and so has the memory for alerts"
+            );
+            self.alerts.set_memory_max(memory.plan.alerts);
+            self.intake.metrics.alerts_memory_limit_bytes.set(i64::try_from(memory.plan.alerts).unwrap_or(0));
             self.intake.keep_budget(self.clock.now());
         }
     }
@@ -246,7 +247,7 @@ impl Janitor {
         if is_crowded {
             self.collect_alerts();
         }
-        self.nflog.limit_past(self.memory_now().past_alerts(), || self.alive());
+        self.nflog.limit_past(self.alerts.memory_plan().past_alerts(), || self.alive());
 
         used.rotate_right(1);
         used[0] = self.alerts.memory_used();
@@ -293,7 +294,7 @@ impl Janitor {
         only_for_wall.retain(|entry| is_long_over(entry) && is_lost_heartbeat(entry) && !is_needed(entry));
         self.sweeper.retire(&only_for_wall, now);
 
-        let bytes_max = self.memory_now().past_log_entries(self.alerts.is_crowded(now));
+        let bytes_max = self.alerts.memory_plan().past_log_entries(self.alerts.is_crowded(now));
         if self.nflog.bytes() > bytes_max {
             let alive = self.alive();
             self.nflog.evict(bytes_max, &|alert| alive.contains(&alert));
@@ -302,10 +303,6 @@ impl Janitor {
         if !gone.is_empty() {
             self.intake.persister.shrink();
         }
-    }
-
-    fn memory_now(&self) -> Memory {
-        Memory { alerts: self.alerts.memory_max(), ..self.memory }
     }
 
     fn alive(&self) -> HashSet<AlertHash> {

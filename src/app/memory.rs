@@ -1,24 +1,16 @@
-//! Finds out how much memory this process may use, and derives the limits for alerts, requests and attempts from it.
+//! Finds out how much memory this process may use, and derives its memory plan from that.
 
 use std::path::Path;
 
-use crate::{base::files::read_kernel_file, config::server_flags::Options};
+use crate::{
+    base::{files::read_kernel_file, memory_plan::MemoryPlan},
+    config::server_flags::Options,
+};
 
-/// By default, stored alerts may use the available memory divided by this number. The rest is needed too: a
-/// notification about all alerts is as large as they are, and so may be the API requests and the traffic between nodes.
-const ALERTS_SHARE: u64 = 4;
-/// The lower bound of the default size limit of a request body; `BODY_BYTES_MAX` is the upper one. Between them, the
-/// limit is half of the memory that stored alerts may use.
-const BODY_BYTES_MIN: usize = 32 << 20;
-const BODY_BYTES_MAX: usize = 256 << 20;
-/// One delivery attempt may be in flight for every this many bytes of the memory limit for alerts. Attempts are limited
-/// because each one's connection has buffers.
-const BUDGET_PER_ATTEMPT: usize = 64 << 10;
-
-/// The memory budget for alerts and the maximum size of a request body, both in bytes.
+/// The shares of memory, and the maximum size of a request body in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Memory {
-    pub alerts: usize,
+    pub plan: MemoryPlan,
     pub body: usize,
 }
 
@@ -26,32 +18,12 @@ impl Memory {
     /// Derives the limits from the flags, or else from the `available` bytes of memory, which are `None` if not known.
     pub fn of(options: &Options, available: Option<u64>) -> Self {
         let limit = |bytes: u64| usize::try_from(bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(usize::MAX);
-        let alerts =
-            options.alerts_memory_max.or(available.map(|bytes| bytes / ALERTS_SHARE)).map_or(usize::MAX, limit);
-        let body = options.web.body_bytes_max.map_or((alerts / 2).clamp(BODY_BYTES_MIN, BODY_BYTES_MAX), limit);
-        Memory { alerts, body }
-    }
-
-    /// Returns how many bytes the notification log may use for entries whose alerts no longer exist. Without a limit,
-    /// those entries would hold much memory after an alert storm. The limit is lower if the memory for alerts is nearly
-    /// used up (`is_crowded`).
-    pub fn past_log_entries(self, is_crowded: bool) -> usize {
-        self.alerts / if is_crowded { 128 } else { 8 }
-    }
-
-    /// Returns how many bytes all entries of the notification log may use to remember alerts that no longer exist.
-    pub fn past_alerts(self) -> usize {
-        self.alerts / 8
-    }
-
-    /// Returns the maximum number of attempts to notify that may be in flight at once.
-    pub fn attempts(self) -> usize {
-        (self.alerts / BUDGET_PER_ATTEMPT).max(256)
-    }
-
-    /// Returns how many connections to receivers may be kept open while idle. Each takes about 25 KiB.
-    pub fn idle_connections(self) -> usize {
-        self.attempts() / 4
+        let plan = match (options.alerts_memory_max, available) {
+            (Some(budget), _) => MemoryPlan { alerts: limit(budget) },
+            (None, Some(available)) => MemoryPlan::within(limit(available)),
+            (None, None) => MemoryPlan::UNLIMITED,
+        };
+        Memory { plan, body: options.web.body_bytes_max.map_or(plan.request_body(), limit) }
     }
 }
 
@@ -162,12 +134,15 @@ mod tests {
     #[test]
     fn flags_win_over_the_share_and_zero_is_no_limit() {
         let of = |flags: &str, available| Memory::of(&Options::of_line(flags).unwrap(), available);
-        assert_eq!(of("", Some(256 << 20)), Memory { alerts: 64 << 20, body: 32 << 20 });
-        assert_eq!(of("", Some(1 << 30)), Memory { alerts: 256 << 20, body: 128 << 20 });
-        assert_eq!(of("--alerts.max-memory=0", Some(256 << 20)), Memory { alerts: usize::MAX, body: 256 << 20 });
+        assert_eq!(of("", Some(256 << 20)), Memory { plan: MemoryPlan { alerts: 64 << 20 }, body: 32 << 20 });
+        assert_eq!(of("", Some(1 << 30)), Memory { plan: MemoryPlan { alerts: 256 << 20 }, body: 128 << 20 });
+        assert_eq!(
+            of("--alerts.max-memory=0", Some(256 << 20)),
+            Memory { plan: MemoryPlan { alerts: usize::MAX }, body: 256 << 20 }
+        );
         assert_eq!(
             of("--alerts.max-memory=8Mi --web.max-request-size=1MB", None),
-            Memory { alerts: 8 << 20, body: 1 << 20 }
+            Memory { plan: MemoryPlan { alerts: 8 << 20 }, body: 1 << 20 }
         );
     }
 }

@@ -277,7 +277,7 @@ struct Prepared {
 async fn prepare(options: Options, machine: Machine, is_rehearsal: bool) -> Result<Prepared, StartError> {
     let opened = Opened::new(options, Machine { memory: memory::available("/".as_ref()), ..machine })?;
     let Env { options, machine, memory, .. } = &opened.env;
-    let budget = if memory.alerts == usize::MAX { 0 } else { memory.alerts };
+    let budget = if memory.plan.alerts == usize::MAX { 0 } else { memory.plan.alerts };
     tracing::info!(bytes = budget, "memory for alerts (--alerts.max-memory)");
 
     let web_options = web_options(options, machine.open_files_max, is_rehearsal)?;

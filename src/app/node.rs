@@ -193,7 +193,7 @@ impl Node {
 fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external_url: &str) -> DispatcherParts {
     let env = &opened.env;
     // Attempts may use a third of the descriptors, so three times their memory-based limit is passed on.
-    let files_in_budget = (env.memory.attempts() as u64).saturating_mul(3);
+    let files_in_budget = (env.memory.plan.attempts() as u64).saturating_mul(3);
     let open_files_max = env.machine.open_files_max.unwrap_or(u64::MAX).min(files_in_budget);
 
     DispatcherParts {

@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use super::{Env, Machine, StartError, State, cluster_setup, hostname};
 use crate::{
     base::storage::{Background, Disk, SmallFiles, Store, WriterMode},
-    cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts, MemoryBudget},
+    cluster::{Cluster, ClusterConfig, ClusterMetrics, ClusterParts},
     config::server_flags::Options,
     history::decision_log::{Decisions, DecisionsConfig, Reader},
     pipeline::{
@@ -113,7 +113,7 @@ impl Opened {
         let Some(cluster) = &self.env.options.cluster else { return Ok(None) };
         let web_file = self.env.options.web.config_file.clone();
         let config = cluster_setup::config(cluster, web_file, &member.identity, Arc::clone(&member.files))?;
-        Ok(Some(ClusterConfig { memory: MemoryBudget(self.env.memory.alerts), ..config }))
+        Ok(Some(ClusterConfig { memory: self.env.memory.plan, ..config }))
     }
 
     /// Does a dry run of [`Opened::join_cluster`], without listening. Returns the address that the node would

@@ -98,7 +98,7 @@ impl Planner {
             machine: machine.clone(),
             pacers: env.pacers.clone(),
             kept_mails: env.kept_mails.clone(),
-            idle_places: Arc::new(Semaphore::new(env.memory.idle_connections())),
+            idle_places: Arc::new(Semaphore::new(env.memory.plan.idle_connections())),
             metrics: Arc::clone(metrics),
         }
     }

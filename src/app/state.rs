@@ -57,7 +57,7 @@ impl State {
         let alerts = Arc::new(Alerts::new(
             AlertsConfig {
                 per_alertname_limit: options.per_alertname_limit,
-                memory_max: env.memory.alerts,
+                memory_max: env.memory.plan.alerts,
                 retention: options.retention,
             },
             clock,

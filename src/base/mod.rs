@@ -14,6 +14,7 @@ pub(crate) mod encoding;
 pub(crate) mod files;
 pub mod host_port;
 pub mod logging;
+pub mod memory_plan;
 pub mod metrics;
 pub mod pauses;
 pub mod random;

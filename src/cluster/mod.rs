@@ -60,7 +60,7 @@ pub use self::{
         tls::{ClusterTls, TlsFileError},
     },
 };
-use crate::base::{clock::Clock, host_port::HostPort, random::Random};
+use crate::base::{clock::Clock, host_port::HostPort, memory_plan::MemoryPlan, random::Random};
 
 /// Identifies a kind of replicated record. The [`State`] assigns the numbers.
 pub type Kind = u8;
@@ -199,34 +199,9 @@ pub struct ClusterConfig {
     pub settle_timeout: Duration,
     pub reconnect_interval: Duration,
     pub reconnect_timeout: Duration,
-    pub memory: MemoryBudget,
-}
-
-/// The budget for alerts in bytes, of which the queues between nodes may take a share. In an alert storm they hold
-/// copies of the alerts, so a limit on the number of messages does not bound them.
-#[derive(Clone, Copy, Debug)]
-pub struct MemoryBudget(pub usize);
-
-impl MemoryBudget {
-    /// The bytes of changed records that are kept until the peers have acknowledged them.
-    fn unacknowledged(self) -> usize {
-        (self.0 / 8).clamp(RECORD_BYTES_MAX, 32 << 20)
-    }
-
-    /// The bytes that may wait to be written to one stream.
-    fn unwritten(self) -> usize {
-        (self.0 / 8).max(4 << 20)
-    }
-
-    /// The bytes that are read from one stream ahead of the node's task.
-    fn unhandled(self) -> usize {
-        (self.0 / 32).max(1 << 20)
-    }
-
-    /// The bytes of answers that are kept in case a peer repeats its question.
-    fn answers(self) -> usize {
-        (self.0 / 32).max(1 << 20)
-    }
+    /// In an alert storm the queues between nodes hold copies of the alerts, so a limit on the number of messages would
+    /// not bound them.
+    pub memory: MemoryPlan,
 }
 
 impl ClusterConfig {
@@ -256,7 +231,7 @@ impl ClusterConfig {
             settle_timeout: Duration::from_secs(60),
             reconnect_interval: Duration::from_secs(10),
             reconnect_timeout: Duration::from_secs(6 * 3600),
-            memory: MemoryBudget(usize::MAX),
+            memory: MemoryPlan::UNLIMITED,
         }
     }
 }

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt};
+use super::{Degradation, Form, Notification, Notifier, NotifyError, NotifyFuture, Receipt, footprint};
 
 /// Wraps a notifier. If the service refuses a message, possibly for its content, resends it as plain text and then as a
 /// single line (see [`Form`]).
@@ -40,6 +40,7 @@ impl PlainTextRetry {
             // Discards the cut of the refused form, which does not apply to this form.
             let _ = notification.degradations.take_cut();
 
+            footprint::builds().await;
             match self.notifier.notify(&Notification { form, ..notification.clone() }).await {
                 Err(error) if error.may_be_content && form == Form::Subject => {
                     *self.refused_signature.lock() = error_signature(&error.message);

@@ -42,13 +42,6 @@ use crate::{
 /// The subfolder of `--storage.path` for all data of a shadow node (`--shadow.of`), which sends nothing. A real node
 /// never reads it, and so cannot mistake the shadow's notification log for sent notifications.
 const DIRECTORY: &str = "shadow";
-/// The size limit of a response from Alertmanager is the alerts' memory budget divided by this number. A response is in
-/// memory in several forms, in addition to the alerts.
-const ANSWER_SHARE: usize = 4;
-const ANSWER_BYTES_MIN: usize = 4 << 20;
-/// A shadow node (`--shadow.of`) may track one pair of a firing alert and a receiver for every this many bytes of the
-/// memory limit for alerts.
-const BUDGET_PER_WATCH: usize = 4 << 10;
 
 pub struct Shadow {
     source: Box<dyn Source>,
@@ -95,7 +88,7 @@ impl Shadow {
         };
 
         let memory = Memory::of(options, memory::available("/".as_ref()));
-        let bytes_max = (memory.alerts / ANSWER_SHARE).max(ANSWER_BYTES_MIN).min(memory.body);
+        let bytes_max = memory.plan.shadow_answer().min(memory.body);
         let remote = Remote::new(flags, machine, bytes_max)?;
         if let Err(error) = remote.check().await
             && !may_be_outage(&error, &path, &flags.shown_url)
@@ -129,7 +122,7 @@ impl Shadow {
             tracing::error!(component = "shadow", err = %error, "Alertmanager's URL cannot be written");
         }
 
-        let watches_max = node.opened.env.memory.alerts / BUDGET_PER_WATCH;
+        let watches_max = node.opened.env.memory.plan.shadow_watches();
         let reader = Reader::new(node, log, self.notes, watches_max);
         task.spawn(lasting("shadow", reader.run(self.source)));
         task

@@ -60,7 +60,7 @@ pub(super) struct DeltaReceiver {
 
 impl DeltaSender {
     pub fn new(env: Arc<Env>, now: Instant) -> Self {
-        let log = Log::new(env.instance, env.config.memory.unacknowledged());
+        let log = Log::new(env.instance, env.config.memory.peer_unacknowledged());
         DeltaSender { log, env, batch_at: None, is_held_back: false, private_burst_until: now, resend_at: now }
     }
 

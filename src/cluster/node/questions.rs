@@ -33,7 +33,7 @@ pub(super) struct Questions {
 
 impl Questions {
     pub fn new(env: Arc<Env>) -> Self {
-        let incoming = Incoming::new(env.config.memory.answers());
+        let incoming = Incoming::new(env.config.memory.peer_answers());
         Questions { env, outgoing: Outgoing::default(), incoming }
     }
 

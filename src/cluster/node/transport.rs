@@ -135,7 +135,7 @@ impl Transport {
     pub fn room_for_batches(&self, to: &Peer) -> usize {
         let dialed = self.links.get(&to.identity.name).map(|(_, link)| link.clone()).filter(|link| !link.is_closed());
         let link = dialed.or_else(|| to.route.stream());
-        link.map_or(self.env.config.memory.unwritten() / BATCHES_SHARE, |link| link.room_for_batches())
+        link.map_or(self.env.config.memory.peer_unwritten() / BATCHES_SHARE, |link| link.room_for_batches())
     }
 
     /// Sends a SWIM packet to the member `to`. A plain ping or ack is compressed into a `Heartbeat` message where

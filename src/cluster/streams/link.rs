@@ -54,7 +54,7 @@ impl ReadAhead {
 /// Opens a message stream to the peer `name` at `to`, and returns its send queue. Reports [`Event::LinkClosed`] when
 /// the stream ends.
 pub fn open(env: &Arc<Env>, name: &Arc<str>, to: SocketAddr) -> Link {
-    let (sender, receiver) = queue::bounded(env.config.memory.unwritten());
+    let (sender, receiver) = queue::bounded(env.config.memory.peer_unwritten());
     let env = Arc::clone(env);
     let name = Arc::clone(name);
     let own_sender = sender.clone();
@@ -90,7 +90,7 @@ async fn run_outgoing(
         writer.write(&Message::Done).await
     };
 
-    let read_ahead = ReadAhead::new(env.config.memory.unhandled());
+    let read_ahead = ReadAhead::new(env.config.memory.peer_unhandled());
     let read = async {
         loop {
             let message = reader.read().await?;
@@ -134,7 +134,7 @@ async fn serve_stream(env: &Arc<Env>, stream: Box<dyn Stream>, from: SocketAddr)
 
     match hello.purpose {
         Purpose::Messages => {
-            let (reply, queue) = queue::bounded(env.config.memory.unwritten());
+            let (reply, queue) = queue::bounded(env.config.memory.peer_unwritten());
             if let Err(StreamError::Io(_)) = run_incoming(env, frames, &hello, queue, reply).await {
                 env.report(Event::IncomingBroken(Process::of(&hello))).await;
             }
@@ -165,7 +165,7 @@ async fn run_incoming(
         Ok(())
     };
 
-    let read_ahead = ReadAhead::new(env.config.memory.unhandled());
+    let read_ahead = ReadAhead::new(env.config.memory.peer_unhandled());
     let read = async {
         // The timeout is reached only if the peer vanished without closing the stream.
         while let Ok(message) = timeout(2 * IDLE, reader.read()).await {

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    super::{ClusterConfig, MemoryBudget, Notice, State as _, Urgency},
+    super::{ClusterConfig, Notice, State as _, Urgency},
     lab::{KIND, PRIVATE, TestNode, all_see, ip, until, with_seeds},
 };
+use crate::base::memory_plan::MemoryPlan;
 
 const SECOND: Duration = Duration::from_secs(1);
 const MILLI: Duration = Duration::from_millis(1);
@@ -93,7 +94,8 @@ fn a_burst_of_a_thousand_is_everywhere_within_a_second() {
 #[test]
 fn a_burst_that_exceeds_the_queue_of_a_stream_is_sent_once_and_soon() {
     with_seeds(0..2, |mut lab| async move {
-        let nodes = lab.cluster_with(3, |config| ClusterConfig { memory: MemoryBudget(32 << 20), ..config }).await;
+        let nodes =
+            lab.cluster_with(3, |config| ClusterConfig { memory: MemoryPlan { alerts: 32 << 20 }, ..config }).await;
         joined(&nodes).await;
         lab.net.set_latency(MILLI, MILLI);
 

@@ -60,7 +60,7 @@ pub use self::{
         UnknownOutcome, Why,
     },
     query::{LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
-    read_limiter::{DownloadPermit, HISTORY_BYTES_MAX, HistoryPermit, ReadLimiter},
+    read_limiter::{DownloadPermit, HistoryPermit, ReadLimiter},
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},

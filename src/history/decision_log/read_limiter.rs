@@ -5,10 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The smallest memory limit, in bytes, for the alert history that a request builds from all nodes' decision logs.
-/// Normally the limit is 3/8 of the memory allowed for alerts, up to [`HISTORY_BYTES_MAX`].
-const HISTORY_BYTES_MIN: usize = 8 << 20;
-pub const HISTORY_BYTES_MAX: usize = 128 << 20;
+use crate::base::memory_plan::MemoryPlan;
+
 /// The maximum number of API responses with history data that are in memory at once. A response counts while it is
 /// being built, and a large one also while it is being sent.
 const DOWNLOADS_MAX: usize = 2;
@@ -49,7 +47,7 @@ impl ReadLimiter {
 
     pub async fn history_permit(&self) -> HistoryPermit {
         let permit = Arc::clone(&self.histories).acquire_owned().await.ok();
-        let bytes_max = ((self.budget)() / 8 * 3).clamp(HISTORY_BYTES_MIN, HISTORY_BYTES_MAX);
+        let bytes_max = MemoryPlan { alerts: (self.budget)() }.history();
         HistoryPermit { bytes_max, _permit: permit }
     }
 

@@ -13,8 +13,8 @@ use super::{
 };
 use crate::{
     alert::Fingerprint,
-    base::clock::Time,
-    history::decision_log::{Alert, Decision, HISTORY_BYTES_MAX, NodeAnswer, Outcome, Query, Status, Why},
+    base::{clock::Time, memory_plan::MemoryPlan},
+    history::decision_log::{Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
 };
 
 /// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
@@ -50,7 +50,7 @@ impl Collector {
             targets: HashSet::new(),
             silences: silences::Records::default(),
             bytes: 0,
-            bytes_max: HISTORY_BYTES_MAX,
+            bytes_max: MemoryPlan::UNLIMITED.history(),
         }
     }
 

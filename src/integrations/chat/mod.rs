@@ -34,6 +34,7 @@ use super::{
     BuildContext, BuildError, FailureReason, Notification, Notifier, NotifyError, NotifyFuture, Receipt, ReceiverData,
     ReceiverValue,
     common::{http_status, sender::Sender},
+    footprint,
     registry::default_template,
 };
 use crate::{
@@ -150,6 +151,8 @@ impl Chat {
             tracing::warn!(receiver = &*notification.receiver, integration = self.service.name(), "{warning}");
         }
 
+        // A part is short, and may leave with the request of another attempt.
+        footprint::sends(0);
         let destination = self.destination(notification).await?;
         let thread = match self.pacer(&destination) {
             Some(pacer) => {

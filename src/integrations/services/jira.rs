@@ -45,6 +45,7 @@ use crate::{
             shorten::Syntax,
             text::key_hash,
         },
+        footprint,
         registry::default_template,
     },
     net::{
@@ -272,6 +273,8 @@ impl Jira {
             None => self.remembered(&notification.receiver_data).await,
             found => found,
         };
+
+        footprint::builds().await;
         let Some(issue) = found else {
             let key = if group.firing { self.create(render, &group).await? } else { String::new() };
             if key.is_empty() {

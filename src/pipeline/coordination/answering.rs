@@ -208,7 +208,7 @@ impl Answerer {
         let alerts = self.records.alerts();
         if alerts.is_crowded(self.clock.now()) {
             let bytes = lacking.iter().map(|entry| entry.weight()).sum();
-            if !self.ration.lock().allows(bytes, alerts.memory_max(), self.clock.monotonic()) {
+            if !self.ration.lock().allows(bytes, alerts.memory_plan(), self.clock.monotonic()) {
                 return Vec::new();
             }
         }

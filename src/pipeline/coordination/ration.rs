@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::base::memory_plan::MemoryPlan;
+
 /// A group's alerts are always attached if they take at most this many bytes, so that a storm does not affect the
 /// questions about other groups.
 const FREE_BYTES: usize = 32 << 10;
-/// In each `PERIOD`, answers may carry the memory budget divided by this number.
-const BUDGET_SHARE: usize = 32;
 const PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -22,9 +22,8 @@ pub(super) struct Ration {
 }
 
 impl Ration {
-    /// Whether an answer may carry a group's alerts of `bytes`, which are then counted. `budget` is the memory for
-    /// alerts.
-    pub fn allows(&mut self, bytes: usize, budget: usize, now: Instant) -> bool {
+    /// Whether an answer may carry a group's alerts of `bytes`, which are then counted.
+    pub fn allows(&mut self, bytes: usize, plan: MemoryPlan, now: Instant) -> bool {
         if bytes <= FREE_BYTES {
             return true;
         }
@@ -32,7 +31,7 @@ impl Ration {
             *self = Ration { period_ends_at: Some(now + PERIOD), spent: 0 };
         }
 
-        let is_allowed = self.spent < budget / BUDGET_SHARE;
+        let is_allowed = self.spent < plan.peer_answer_alerts();
         self.spent = self.spent.saturating_add(bytes);
         is_allowed
     }
@@ -46,7 +45,7 @@ mod tests {
     async fn large_groups_share_a_ration_for_each_second_and_small_ones_need_none() {
         let now = crate::base::clock::Clock::system().monotonic();
         let mut ration = Ration::default();
-        let mut allows = |bytes, at| ration.allows(bytes, 64 << 20, at);
+        let mut allows = |bytes, at| ration.allows(bytes, MemoryPlan { alerts: 64 << 20 }, at);
 
         assert_eq!([1 << 20; 3].map(|bytes| allows(bytes, now)), [true, true, false]);
         assert!(allows(FREE_BYTES, now));

@@ -1,69 +1,67 @@
-//! Limits the memory of the messages in flight, in proportion to the budget for alerts. Pure, apart from [`cost`].
+//! Limits the memory of the messages in flight to their shares of the [`MemoryPlan`]. Pure, apart from [`Size::of`].
 //!
 //! A message is built when its attempt begins, and stays in memory until the receiver has answered. So an alert storm
 //! takes its own size again for each slow integration. A notification whose message finds no memory waits here, without
 //! a message, a task or a slot of the `AttemptLimiter`.
 //!
-//! Three rules keep a storm from delaying other messages:
+//! Until its request begins, a message counts by the size of its alerts. From then on it counts with the bytes that it
+//! really holds. The last message may overdraw the pool, so that none is too large to get its turn.
+//!
+//! Four rules keep a storm from delaying other messages:
 //!
 //! * A small message never waits. The limit on concurrent attempts bounds those.
 //! * An integration gets more of the *pool* only while it holds less than [`HELD_PER_FREE`] times what is free. Slow
 //!   integrations therefore leave a part free, and give way as another integration needs more.
-//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*. A kind of integration
-//!   that has large messages in flight gets only half of that, because many addresses wait for one slow mail server.
+//! * If the pool is full nevertheless, an idle integration's message may use a *reserve*. A kind of integration gets
+//!   only half of that, because many addresses wait for one slow mail server.
+//! * The first large message of each kind of integration always gets memory.
 
 use std::collections::{HashMap, VecDeque};
 
 use crate::{
     alert::own::UNDELIVERED_ALERT,
+    base::memory_plan::MemoryPlan,
     pipeline::{grouping::target::Target, notify::limiter::IntegrationKey},
 };
 
-/// A message below this many bytes is small. One attempt may run for each this many bytes of the budget.
-const SMALL_BYTES: usize = 64 << 10;
-/// The bytes of markup that the default mail has for each alert. Other messages are no larger than their alerts.
-const MAIL_BYTES_PER_ALERT: usize = 2 << 10;
 const HELD_PER_FREE: usize = 3;
+/// The default mail is about this many times as large as its alerts. Other messages are no larger than their alerts.
+const MAIL_BYTES_PER_ALERT_BYTE: usize = 3;
 
-/// The budget for alerts, and how much of it they use, in bytes.
+/// What is known of the size of a message that is not built yet.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct AlertMemory {
-    pub limit: usize,
-    pub used: usize,
+pub(crate) struct Size {
+    pub alert_bytes: usize,
+    /// What the message counts with until it is measured.
+    pub expected_bytes: usize,
+    pub may_wait: bool,
 }
 
-impl AlertMemory {
-    /// Returns the size of the pool: half of the budget if the alerts fill that, and up to three times as much if they
-    /// leave room.
-    fn pool(self) -> usize {
-        let unused = self.limit.saturating_sub(self.used);
-        (self.limit / 2).saturating_add(unused.saturating_add(unused / 2).min(self.limit))
-    }
+impl Size {
+    pub fn of(target: &Target, plan: MemoryPlan) -> Self {
+        let state = target.group.lock();
+        let entries = || state.members.iter().map(|member| &member.entry);
+        let alert_bytes = entries().map(|entry| entry.weight()).sum::<usize>();
 
-    fn reserve(self) -> usize {
-        self.limit / 4
-    }
+        // A mail is shortened to the longest text.
+        let mail_bytes = (alert_bytes * MAIL_BYTES_PER_ALERT_BYTE).min(alert_bytes + plan.message_text());
+        let expected_bytes = if &*target.key.integration == "email" { mail_bytes } else { alert_bytes };
 
-    fn is_giant(self, bytes: usize) -> bool {
-        bytes > self.limit / 2
+        // A fallback's message never waits. There are few of its alerts, and they are short.
+        let is_fallback = || entries().all(|entry| entry.name() == UNDELIVERED_ALERT);
+        let may_wait = expected_bytes >= MemoryPlan::SMALL_MESSAGE && !is_fallback();
+        Size { alert_bytes, expected_bytes, may_wait }
     }
 }
 
-/// Estimates the bytes that the message for `target` takes while it is sent. Returns `None` for a small message.
-/// `budget` is the memory for alerts.
-pub(crate) fn cost(target: &Target, budget: usize) -> Option<usize> {
-    let state = target.group.lock();
-    let entries = || state.members.iter().map(|member| &member.entry);
-    let markup = if &*target.key.integration == "email" { entries().count() * MAIL_BYTES_PER_ALERT } else { 0 };
-    // A mail is shortened long before it reaches an eighth of the budget.
-    let bytes = entries().map(|entry| entry.weight()).sum::<usize>() + markup.min(budget / 8);
-
-    // A fallback's message never waits. There are few of its alerts, and they are short.
-    let is_fallback = || entries().all(|entry| entry.name() == UNDELIVERED_ALERT);
-    (bytes >= SMALL_BYTES && !is_fallback()).then_some(bytes)
+/// The bytes that large messages may take at present.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub pool: usize,
+    pub reserve: usize,
 }
 
-/// The memory of one message in flight. It has to be given back with [`MessageMemory::release`].
+/// The memory of one large message in flight. It has to be given back with [`MessageMemory::release`].
 #[derive(Debug)]
 pub(crate) struct Grant {
     integration: IntegrationKey,
@@ -74,9 +72,6 @@ pub(crate) struct Grant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lane {
     Pool,
-    /// In the pool, and larger than half of the budget. The last message may overdraw the pool, so that no message is
-    /// too large to get its turn. To bound that excess, a second one of this size starts only if it fits.
-    Giant,
     Reserve,
 }
 
@@ -90,13 +85,31 @@ impl Grant {
     }
 }
 
+/// The bytes that large messages take in each lane.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Used {
+    pool: usize,
+    reserve: usize,
+}
+
+impl Used {
+    fn total(self) -> usize {
+        self.pool + self.reserve
+    }
+
+    fn in_lane(&mut self, lane: Lane) -> &mut usize {
+        match lane {
+            Lane::Pool => &mut self.pool,
+            Lane::Reserve => &mut self.reserve,
+        }
+    }
+}
+
 /// Counts the memory of the large messages in flight, and queues those that find none. `J` identifies a notification.
 #[derive(Debug)]
 pub(crate) struct MessageMemory<J> {
-    pool_used: usize,
-    /// The bytes of the reserve that each kind of integration uses.
-    reserve_used: HashMap<&'static str, usize>,
-    has_giant: bool,
+    used: Used,
+    used_by_kind: HashMap<&'static str, Used>,
     /// The bytes of each integration that has a large message in flight.
     held: HashMap<IntegrationKey, usize>,
     /// The waiting notifications of each integration that has some, oldest first, each with its bytes.
@@ -108,9 +121,8 @@ pub(crate) struct MessageMemory<J> {
 impl<J> Default for MessageMemory<J> {
     fn default() -> Self {
         MessageMemory {
-            pool_used: 0,
-            reserve_used: HashMap::new(),
-            has_giant: false,
+            used: Used::default(),
+            used_by_kind: HashMap::new(),
             held: HashMap::new(),
             queues: HashMap::new(),
             rotation: VecDeque::new(),
@@ -120,12 +132,12 @@ impl<J> Default for MessageMemory<J> {
 
 impl<J> MessageMemory<J> {
     /// Grants `bytes` for a message to `integration`. Returns `None` if it has to wait: see [`Self::queue`].
-    pub fn try_grant(&mut self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Grant> {
+    pub fn try_grant(&mut self, integration: &IntegrationKey, bytes: usize, limits: Limits) -> Option<Grant> {
         if self.queues.contains_key(integration) {
             return None;
         }
 
-        let lane = self.lane(integration, bytes, budget)?;
+        let lane = self.lane(integration, bytes, limits)?;
         Some(self.grant(integration.clone(), bytes, lane))
     }
 
@@ -142,16 +154,15 @@ impl<J> MessageMemory<J> {
         !self.rotation.is_empty()
     }
 
-    /// Takes the next notification for which there is memory from the queues. The integrations take turns.
-    pub fn next(&mut self, budget: AlertMemory) -> Option<(J, Grant)> {
-        if self.free(budget) == 0 && self.free_reserve(budget) < SMALL_BYTES {
-            return None;
-        }
-
-        let (index, lane) = self.rotation.iter().enumerate().find_map(|(index, integration)| {
+    /// Takes the next notification for which there is memory from the queues. The kind of integration that holds the
+    /// least goes first, and its integrations take turns.
+    pub fn next(&mut self, limits: Limits) -> Option<(J, Grant)> {
+        let ready = self.rotation.iter().enumerate().filter_map(|(index, integration)| {
             let (_, bytes) = self.queues.get(integration)?.front()?;
-            Some((index, self.lane(integration, *bytes, budget)?))
-        })?;
+            let lane = self.lane(integration, *bytes, limits)?;
+            Some((self.used_by_kind_of(integration).total(), index, lane))
+        });
+        let (_, index, lane) = ready.min_by_key(|(used_by_kind, ..)| *used_by_kind)?;
         let integration = self.rotation.remove(index)?;
 
         let queue = self.queues.get_mut(&integration)?;
@@ -164,15 +175,15 @@ impl<J> MessageMemory<J> {
         Some((job, self.grant(integration, bytes, lane)))
     }
 
-    /// Changes `grant` to `bytes` without a wait, because its group has changed while it was queued.
-    pub fn resize(&mut self, grant: Grant, bytes: usize) -> Grant {
-        self.release(&grant);
-        self.grant(grant.integration, bytes, grant.lane)
+    /// Changes `grant` to `bytes` without a wait.
+    pub fn resize(&mut self, grant: &mut Grant, bytes: usize) {
+        self.release(grant);
+        *grant = self.grant(grant.integration.clone(), bytes, grant.lane);
     }
 
     pub fn release(&mut self, grant: &Grant) {
-        *self.used_mut(grant.lane, grant.integration.kind) -= grant.bytes;
-        self.has_giant &= grant.lane != Lane::Giant;
+        *self.used.in_lane(grant.lane) -= grant.bytes;
+        *self.used_by_kind.entry(grant.integration.kind).or_default().in_lane(grant.lane) -= grant.bytes;
 
         if let Some(held) = self.held.get_mut(&grant.integration) {
             *held -= grant.bytes;
@@ -182,52 +193,28 @@ impl<J> MessageMemory<J> {
         }
     }
 
-    fn free(&self, budget: AlertMemory) -> usize {
-        budget.pool().saturating_sub(self.pool_used)
-    }
-
-    fn free_reserve(&self, budget: AlertMemory) -> usize {
-        budget.reserve().saturating_sub(self.reserve_used.values().sum())
+    fn used_by_kind_of(&self, integration: &IntegrationKey) -> Used {
+        self.used_by_kind.get(integration.kind).copied().unwrap_or_default()
     }
 
     /// Returns where a message of `bytes` to `integration` gets its memory; `None` if it gets none now.
-    fn lane(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Lane> {
-        let in_reserve = || self.may_use_reserve(integration, bytes, budget).then_some(Lane::Reserve);
-        self.lane_in_pool(integration, bytes, budget).or_else(in_reserve)
-    }
-
-    fn may_use_reserve(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> bool {
-        if self.held.contains_key(integration) || bytes > self.free_reserve(budget) {
-            return false;
-        }
-
-        let of_kind = self.reserve_used.get(integration.kind).copied().unwrap_or(0);
-        of_kind + bytes <= budget.reserve() / 2 || self.held.keys().all(|other| other.kind != integration.kind)
-    }
-
-    /// Returns how a message of `bytes` to `integration` counts in the pool; `None` if it gets no memory there now.
-    fn lane_in_pool(&self, integration: &IntegrationKey, bytes: usize, budget: AlertMemory) -> Option<Lane> {
+    fn lane(&self, integration: &IntegrationKey, bytes: usize, limits: Limits) -> Option<Lane> {
         let held = self.held.get(integration).copied().unwrap_or(0);
-        if held >= self.free(budget).saturating_mul(HELD_PER_FREE) {
-            return None;
+        let free = limits.pool.saturating_sub(self.used.pool);
+        if held < free.saturating_mul(HELD_PER_FREE) {
+            return Some(Lane::Pool);
         }
 
-        match (budget.is_giant(bytes), self.has_giant) {
-            (false, _) => Some(Lane::Pool),
-            (true, false) => Some(Lane::Giant),
-            (true, true) => (bytes <= self.free(budget)).then_some(Lane::Pool),
-        }
+        let of_kind = self.used_by_kind_of(integration);
+        let fits_reserve = self.used.reserve + bytes <= limits.reserve && of_kind.reserve + bytes <= limits.reserve / 2;
+        (of_kind.total() == 0 || (held == 0 && fits_reserve)).then_some(Lane::Reserve)
     }
 
     fn grant(&mut self, integration: IntegrationKey, bytes: usize, lane: Lane) -> Grant {
-        *self.used_mut(lane, integration.kind) += bytes;
-        self.has_giant |= lane == Lane::Giant;
+        *self.used.in_lane(lane) += bytes;
+        *self.used_by_kind.entry(integration.kind).or_default().in_lane(lane) += bytes;
         *self.held.entry(integration.clone()).or_default() += bytes;
         Grant { integration, bytes, lane }
-    }
-
-    fn used_mut(&mut self, lane: Lane, kind: &'static str) -> &mut usize {
-        if lane == Lane::Reserve { self.reserve_used.entry(kind).or_default() } else { &mut self.pool_used }
     }
 }
 
@@ -238,11 +225,15 @@ mod tests {
     use super::*;
 
     const MIB: usize = 1 << 20;
-    /// A full budget, whose pool has 32 MiB and whose reserve 16.
-    const FULL: AlertMemory = AlertMemory { limit: 64 * MIB, used: 64 * MIB };
+    const LIMITS: Limits = Limits { pool: 32 * MIB, reserve: 16 * MIB };
+    const KINDS: [&str; 3] = ["email", "webhook", "pagerduty"];
 
     fn key(index: usize) -> IntegrationKey {
         IntegrationKey { receiver: "team".into(), kind: "email", index }
+    }
+
+    fn pager() -> IntegrationKey {
+        IntegrationKey { kind: "pagerduty", ..key(0) }
     }
 
     /// Offers `count` messages of `bytes` to each of the first `integrations`, and returns those that may start.
@@ -250,7 +241,7 @@ mod tests {
         let mut grants = Vec::new();
         for job in 0..count * integrations {
             let integration = key(job % integrations);
-            match memory.try_grant(&integration, bytes, FULL) {
+            match memory.try_grant(&integration, bytes, LIMITS) {
                 Some(grant) => grants.push(grant),
                 None => memory.queue(&integration, job, bytes),
             }
@@ -259,18 +250,11 @@ mod tests {
     }
 
     #[test]
-    fn the_pool_grows_with_the_room_that_alerts_leave() {
-        let pool = |used| AlertMemory { used: used * MIB, ..FULL }.pool() / MIB;
-        assert_eq!([72, 64, 32, 0].map(pool), [32, 32, 80, 96]);
-        assert_eq!(AlertMemory { limit: usize::MAX, used: MIB }.pool(), usize::MAX);
-    }
-
-    #[test]
     fn slow_integrations_leave_room_for_several_messages_of_another() {
         let mut memory = MessageMemory::default();
         assert_eq!(storm(&mut memory, 3, 200, MIB / 2).len(), 58);
 
-        let others = std::iter::from_fn(|| memory.try_grant(&key(9), MIB / 8, FULL));
+        let others = std::iter::from_fn(|| memory.try_grant(&key(9), MIB / 8, LIMITS));
         assert_eq!(others.count(), 18);
     }
 
@@ -279,19 +263,30 @@ mod tests {
         let mut memory = MessageMemory::default();
         assert_eq!(storm(&mut memory, 24, 10, MIB).len(), 32);
 
-        assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_some());
-        assert!(memory.try_grant(&key(99), 2 * MIB, FULL).is_none());
+        assert!(memory.try_grant(&key(99), 2 * MIB, LIMITS).is_some());
+        assert!(memory.try_grant(&key(99), 2 * MIB, LIMITS).is_none());
     }
 
     #[test]
-    fn a_pager_sends_although_the_mails_to_many_addresses_wait() {
-        for (mail, page, started) in [(1, 8, 32 + 8), (7, 8, 5 + 1), (13, 16, 3)] {
+    fn the_first_message_of_a_kind_is_sent_however_large_it_is() {
+        for (mail, started) in [(1, 32 + 8), (7, 5 + 1), (13, 3)] {
             let mut memory = MessageMemory::default();
             assert_eq!(storm(&mut memory, 100, 2, mail * MIB).len(), started);
 
-            let pager = IntegrationKey { kind: "pagerduty", ..key(0) };
-            assert!(memory.try_grant(&pager, page * MIB, FULL).is_some(), "beside mails of {mail} MiB");
+            assert!(memory.try_grant(&pager(), 60 * MIB, LIMITS).is_some(), "beside mails of {mail} MiB");
+            assert!(memory.try_grant(&pager(), MIB, LIMITS).is_none());
         }
+    }
+
+    #[test]
+    fn the_kind_that_holds_the_least_gets_freed_memory_first() {
+        let mut memory = MessageMemory::default();
+        let mails = storm(&mut memory, 100, 2, MIB);
+        assert!(memory.try_grant(&pager(), MIB / 8, LIMITS).is_some());
+        memory.queue(&pager(), 777, MIB / 8);
+
+        memory.release(&mails[0]);
+        assert_eq!(memory.next(LIMITS).unwrap().0, 777);
     }
 
     #[test]
@@ -299,75 +294,64 @@ mod tests {
         let mut memory = MessageMemory::default();
         assert_eq!(storm(&mut memory, 1, 1, 64 * MIB).len(), 1);
 
-        let first = memory.try_grant(&key(99), MIB, FULL).unwrap();
+        let first = memory.try_grant(&key(99), MIB, LIMITS).unwrap();
         memory.queue(&key(99), 7, MIB);
-        assert!(memory.next(FULL).is_none());
+        assert!(memory.next(LIMITS).is_none());
         memory.release(&first);
-        assert_eq!(memory.next(FULL).unwrap().0, 7);
+        assert_eq!(memory.next(LIMITS).unwrap().0, 7);
     }
 
     #[test]
-    fn a_second_message_of_over_half_the_budget_starts_if_it_fits() {
-        let budget = AlertMemory { used: 28 * MIB, ..FULL };
-        let mut memory = MessageMemory::<()>::default();
-        let started = [0, 1, 2].map(|index| memory.try_grant(&key(index), 36 * MIB, budget).is_some());
-        assert_eq!(started, [true, true, false]);
-    }
-
-    #[test]
-    fn messages_about_most_of_the_budget_go_one_at_a_time() {
-        let budget = AlertMemory { used: 40 * MIB, ..FULL };
+    fn a_message_counts_with_its_measured_size_from_then_on() {
         let mut memory = MessageMemory::default();
-        let first = memory.try_grant(&key(0), 40 * MIB, budget).unwrap();
-        assert!(memory.try_grant(&key(1), 40 * MIB, budget).is_none());
-
+        let mut first = memory.try_grant(&key(0), 40 * MIB, LIMITS).unwrap();
         memory.queue(&key(1), "second", 40 * MIB);
-        assert!(memory.next(budget).is_none());
+        assert!(memory.next(LIMITS).is_none());
+
+        memory.resize(&mut first, MIB);
+        let (_, mut second) = memory.next(LIMITS).unwrap();
+        memory.resize(&mut second, MIB);
+        memory.resize(&mut first, 30 * MIB);
+        assert!(memory.try_grant(&key(0), MIB, LIMITS).is_none());
+
         memory.release(&first);
-        assert_eq!(memory.next(budget).unwrap().0, "second");
-    }
-
-    #[test]
-    fn a_group_that_has_grown_in_the_queue_counts_with_its_new_size() {
-        let mut memory = MessageMemory::<()>::default();
-        let grant = memory.try_grant(&key(0), MIB, FULL).unwrap();
-        let grant = memory.resize(grant, 30 * MIB);
-        assert!(memory.try_grant(&key(0), MIB, FULL).is_none());
-
-        memory.release(&grant);
-        assert_eq!((memory.pool_used, memory.held.len()), (0, 0));
+        memory.release(&second);
+        assert_eq!((memory.used, memory.held.len()), (Used::default(), 0));
     }
 
     proptest! {
         #[test]
         fn every_message_gets_its_turn_within_the_bound(
-            messages in prop::collection::vec((0..30_usize, SMALL_BYTES..70 * MIB, 0..8_u32), 1..200),
+            messages in prop::collection::vec((0..30_usize, MemoryPlan::SMALL_MESSAGE..70 * MIB, 0..8_u32), 1..200),
+            kinds in 1..=KINDS.len(),
         ) {
             let mut memory = MessageMemory::default();
             let mut running = VecDeque::new();
             let mut largest = 0;
-            for (job, (integration, bytes, halvings)) in messages.iter().enumerate() {
+            for (job, (index, bytes, halvings)) in messages.iter().enumerate() {
+                let integration = IntegrationKey { kind: KINDS[index % kinds], ..key(*index) };
                 let bytes = bytes >> halvings;
                 largest = largest.max(bytes);
-                match memory.try_grant(&key(*integration), bytes, FULL) {
+                match memory.try_grant(&integration, bytes, LIMITS) {
                     Some(grant) => running.push_back((job, grant)),
-                    None => memory.queue(&key(*integration), job, bytes),
+                    None => memory.queue(&integration, job, bytes),
                 }
             }
 
             let mut sent = Vec::new();
             while let Some((job, grant)) = running.pop_front() {
+                // One message overdraws the pool, and the first of each other kind may exceed the reserve.
                 let in_flight = grant.bytes + running.iter().map(|(_, grant)| grant.bytes).sum::<usize>();
-                prop_assert!(in_flight <= FULL.pool() + FULL.reserve() + largest);
+                prop_assert!(in_flight <= LIMITS.pool + LIMITS.reserve + kinds * largest);
 
                 sent.push(job);
                 memory.release(&grant);
-                running.extend(std::iter::from_fn(|| memory.next(FULL)));
+                running.extend(std::iter::from_fn(|| memory.next(LIMITS)));
             }
 
             sent.sort_unstable();
             prop_assert_eq!(sent, Vec::from_iter(0..messages.len()));
-            prop_assert!(memory.held.is_empty() && memory.queues.is_empty() && !memory.has_giant);
+            prop_assert!(memory.held.is_empty() && memory.queues.is_empty() && memory.used == Used::default());
         }
     }
 }

@@ -1,16 +1,21 @@
 //! Lets an attempt begin only when there is memory for its message. `delivery::memory` has the rules.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
 
 use parking_lot::Mutex;
 use prometheus::IntCounter;
 
 use crate::{
     base::allocator,
+    integrations::footprint,
     pipeline::{
         delivery::{
             attempt::Attempt,
-            memory::{self, AlertMemory, Grant, MessageMemory},
+            building_room::BuildingRoom,
+            memory::{Grant, Limits, MessageMemory, Size},
             queue::Deliveries,
         },
         parts::DispatcherParts,
@@ -22,16 +27,30 @@ use crate::{
 /// allocator would seldom reuse it for the next message.
 const PURGE_AFTER_BYTES: usize = 1 << 20;
 
-/// An attempt that may run. It has a grant unless its message is small.
+/// An attempt that may run. Its `charge` has to be given back with [`MemoryGate::release`].
 pub(super) struct Admitted {
     pub attempt: Attempt,
-    pub grant: Option<Grant>,
+    pub charge: Charge,
+}
+
+/// The memory with which a message in flight counts.
+pub(super) enum Charge {
+    Small { bytes: usize },
+    Large(LargeMessage),
+}
+
+pub(super) struct LargeMessage {
+    grant: Grant,
+    alert_bytes: usize,
 }
 
 pub(super) struct MemoryGate {
     alerts: Arc<Alerts>,
     deliveries: Arc<Deliveries>,
     memory: Mutex<MessageMemory<LogKey>>,
+    /// The bytes of the small messages in flight. They never wait, but leave less of the pool to large ones.
+    small_bytes: AtomicUsize,
+    room: BuildingRoom,
     waits: IntCounter,
 }
 
@@ -41,21 +60,26 @@ impl MemoryGate {
             alerts: parts.alerts.clone(),
             deliveries,
             memory: Mutex::default(),
+            small_bytes: AtomicUsize::new(0),
+            room: BuildingRoom::default(),
             waits: parts.metrics.limit_reached_total.with_label_values(&["messages"]),
         }
     }
 
     /// Admits `attempt`, or returns `None` and frees its slot if its notification has to wait for memory.
     pub fn admit(&self, attempt: Attempt) -> Option<Admitted> {
-        let Some(bytes) = memory::cost(&attempt.target, self.alerts.memory_max()) else {
-            return Some(Admitted { attempt, grant: None });
-        };
+        let Size { alert_bytes, expected_bytes: bytes, may_wait } =
+            Size::of(&attempt.target, self.alerts.memory_plan());
+        if !may_wait {
+            self.small_bytes.fetch_add(bytes, Ordering::Relaxed);
+            return Some(Admitted { attempt, charge: Charge::Small { bytes } });
+        }
         let integration = &attempt.target.integration.integration_key;
-        let budget = self.budget();
+        let limits = self.limits();
 
         let mut memory = self.memory.lock();
-        if let Some(grant) = memory.try_grant(integration, bytes, budget) {
-            return Some(Admitted { attempt, grant: Some(grant) });
+        if let Some(grant) = memory.try_grant(integration, bytes, limits) {
+            return Some(Admitted { attempt, charge: Charge::Large(LargeMessage { grant, alert_bytes }) });
         }
 
         // Under the lock, so that `next` cannot restart the notification before it was set aside.
@@ -73,27 +97,55 @@ impl MemoryGate {
                 return None;
             }
 
-            let budget = self.budget();
-            let (key, grant) = self.memory.lock().next(budget)?;
+            let limits = self.limits();
+            let (key, mut grant) = self.memory.lock().next(limits)?;
             let Some(attempt) = self.deliveries.restart(grant.integration(), &key) else {
                 self.memory.lock().release(&grant);
                 continue;
             };
 
-            let bytes = memory::cost(&attempt.target, budget.limit).unwrap_or(0);
-            return Some(Admitted { attempt, grant: Some(self.memory.lock().resize(grant, bytes)) });
+            // The group may have changed while it was queued.
+            let Size { alert_bytes, expected_bytes, .. } = Size::of(&attempt.target, self.alerts.memory_plan());
+            self.memory.lock().resize(&mut grant, expected_bytes);
+            return Some(Admitted { attempt, charge: Charge::Large(LargeMessage { grant, alert_bytes }) });
         }
+    }
+
+    /// Runs the `attempt` of a large `message`, which is built in the room for that, and then charged the bytes that it
+    /// really holds. `on_measured` is called after that, because other messages may fit now.
+    pub async fn measure(&self, message: &mut LargeMessage, attempt: impl Future<Output = ()>, on_measured: impl Fn()) {
+        let LargeMessage { grant, alert_bytes } = message;
+        let kind = grant.integration().kind;
+
+        let enter_room = || self.room.enter(kind, *alert_bytes, self.alerts.memory_plan());
+        let charge = |bytes| {
+            self.purge_after(grant);
+            self.memory.lock().resize(grant, bytes);
+            on_measured();
+        };
+        footprint::measure(attempt, enter_room, charge).await;
     }
 
     /// Gives back the memory of a message that was dropped.
-    pub fn release(&self, grant: &Grant) {
+    pub fn release(&self, charge: &Charge) {
+        match charge {
+            Charge::Small { bytes } => _ = self.small_bytes.fetch_sub(*bytes, Ordering::Relaxed),
+            Charge::Large(LargeMessage { grant, .. }) => {
+                self.purge_after(grant);
+                self.memory.lock().release(grant);
+            }
+        }
+    }
+
+    fn purge_after(&self, grant: &Grant) {
         if grant.bytes() >= PURGE_AFTER_BYTES && self.alerts.memory_used() >= self.alerts.memory_max() / 8 {
             allocator::purge();
         }
-        self.memory.lock().release(grant);
     }
 
-    fn budget(&self) -> AlertMemory {
-        AlertMemory { limit: self.alerts.memory_max(), used: self.alerts.memory_used() }
+    fn limits(&self) -> Limits {
+        let plan = self.alerts.memory_plan();
+        let pool = plan.message_pool(self.alerts.memory_used());
+        Limits { pool: pool.saturating_sub(self.small_bytes.load(Ordering::Relaxed)), reserve: plan.message_reserve() }
     }
 }

@@ -13,7 +13,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::{
     alert::{Alert, Entry, Fingerprint, Labels, Posted, own::UNDELIVERED_ALERT, severity::Level},
-    base::shrink::shrink,
+    base::{memory_plan::MemoryPlan, shrink::shrink},
 };
 
 /// The estimated number of bytes that an alert takes in all tables of a node, apart from its texts.
@@ -155,10 +155,10 @@ impl Budget {
         self.used() > self.limit / 4 * 3
     }
 
-    /// Returns the memory limit in bytes plus a reserve of one eighth. When memory is full, the reserve still lets in
+    /// Returns the memory limit in bytes plus the share for serious alerts. When memory is full, that still lets in
     /// the first alert of a name if it is more severe than "warning", or reports an undelivered notification.
     fn hard_limit(&self) -> usize {
-        self.limit.saturating_add(self.limit / 8)
+        self.limit.saturating_add(MemoryPlan { alerts: self.limit }.serious_alerts())
     }
 
     pub fn has_room(&self, new: IncomingAlert) -> bool {

@@ -34,8 +34,10 @@ use crate::{
     base::{
         clock::{Clock, Time},
         durations::END_KEPT_MAX,
+        memory_plan::MemoryPlan,
         pauses::Pauses,
     },
+    state::nflog::AlertHash,
 };
 
 pub use self::{
@@ -202,6 +204,12 @@ impl Alerts {
     #[must_use]
     pub fn memory_max(&self) -> usize {
         self.memory_max.load(Ordering::Relaxed)
+    }
+
+    /// Returns the shares of memory that follow from the present budget.
+    #[must_use]
+    pub fn memory_plan(&self) -> MemoryPlan {
+        MemoryPlan { alerts: self.memory_max() }
     }
 
     /// Changes the memory limit. If it is lowered, the excess alerts are evicted at the next [`Alerts::take_evicted`].

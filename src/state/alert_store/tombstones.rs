@@ -12,15 +12,13 @@ use crate::{
         Alert, Fingerprint, FingerprintMap,
         firings::{self, Dated},
     },
-    base::{clock::Time, shrink::shrink},
+    base::{clock::Time, memory_plan::MemoryPlan, shrink::shrink},
 };
 
 /// The maximum number of tombstones, the small records of garbage-collected alerts. This many take about 12 MB. Beyond
 /// it the oldest is dropped, because the peers have garbage-collected that alert too by then.
 const TOMBSTONES_MAX: usize = 200_000;
-/// Limits the number of tombstones, the small records of garbage-collected alerts. Their maximum number is
-/// `--alerts.max-memory` divided by this value, so they use at most a sixteenth of that memory.
-const BUDGET_PER_TOMBSTONE: usize = 16 * 64;
+const TOMBSTONE_BYTES: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Tombstones {
@@ -55,7 +53,7 @@ struct Tombstone {
 
 impl Tombstones {
     pub(super) fn within(budget: usize) -> Self {
-        let count_max = TOMBSTONES_MAX.min(budget / BUDGET_PER_TOMBSTONE);
+        let count_max = TOMBSTONES_MAX.min(MemoryPlan { alerts: budget }.tombstones() / TOMBSTONE_BYTES);
         Tombstones { count_max, by_alert: FingerprintMap::default(), order: VecDeque::new() }
     }
 

@@ -1,7 +1,5 @@
 //! Renders a field of a message, and shortens it to the length that the receiving service accepts.
 
-use std::sync::OnceLock;
-
 use super::{ALERTS_URL, FIELD_BYTES_MAX, Render};
 use crate::{
     integrations::{
@@ -11,6 +9,7 @@ use crate::{
             shorten::{Shortener, Syntax, is_document},
             text::truncate_runes,
         },
+        footprint::Scratch,
     },
     template::Rendered,
 };
@@ -52,7 +51,7 @@ impl Render<'_> {
 
         let shortener = Shortener {
             notification: self.notification,
-            data: self.data_for(source, is_html),
+            data: &self.data_for(source, is_html),
             render: &|data, bytes| self.execute(source, is_html, data, bytes).ok(),
             fits: &|text| max_length.allows(text),
             bytes_max: max_length.bytes_max(),
@@ -91,7 +90,7 @@ impl Render<'_> {
     /// Fails like [`Render::text`].
     pub fn listing(&self, field: &str, source: &str, is_html: bool) -> Result<Rendered, NotifyError> {
         if self.substitute_for_form(field, source).is_none()
-            && let Ok(all) = self.execute(source, is_html, self.data_for(source, is_html), FIELD_BYTES_MAX)
+            && let Ok(all) = self.execute(source, is_html, &self.data_for(source, is_html), FIELD_BYTES_MAX)
         {
             return Ok(all);
         }
@@ -121,7 +120,7 @@ impl Render<'_> {
         }
 
         !self.with_new_first(|render| {
-            let rendered = render.execute(source, is_html, render.data_for(source, is_html), max_length.bytes_max());
+            let rendered = render.execute(source, is_html, &render.data_for(source, is_html), max_length.bytes_max());
             rendered.is_ok_and(|all| all.is_whole && max_length.allows(&all.text))
         })
     }
@@ -129,8 +128,8 @@ impl Render<'_> {
     fn with_new_first<T>(&self, write: impl FnOnce(&Render<'_>) -> T) -> T {
         write(&Render {
             notification: &self.notification.with_new_first(),
-            data: self.data().with_new_first().into(),
-            escaped_data: OnceLock::new(),
+            data: Scratch::of(self.data().with_new_first()),
+            escaped_data: Scratch::default(),
             secrets: Vec::new(),
             ..*self
         })
@@ -153,7 +152,7 @@ impl Render<'_> {
 
     /// Returns the URL of the web page that lists all alerts of the receiver.
     fn alerts_url(&self) -> String {
-        self.templates.text(ALERTS_URL, self.data()).unwrap_or_default()
+        self.templates.text(ALERTS_URL, &self.data()).unwrap_or_default()
     }
 
     /// Renders `source`, the template of `field`, and truncates the result to `limit` code points.

@@ -15,10 +15,7 @@ mod fit;
 mod render;
 mod secrets;
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 
@@ -27,7 +24,10 @@ use super::http_status;
 use crate::{
     base::clock::{Clock, Time, delta},
     go::{text::format_go_duration, yaml::decode::Structure as _},
-    integrations::{BuildContext, BuildError, Notification, NotifyError, Receipt},
+    integrations::{
+        BuildContext, BuildError, Notification, NotifyError, Receipt,
+        footprint::{self, Scratch},
+    },
     net::{
         http_client::{Client, DryRun, ErrorKind, Request, Response},
         settings::{HttpConfig, client::http_config, http::Http},
@@ -63,10 +63,10 @@ pub struct Render<'a> {
     templates: &'a Templates,
     notification: &'a Notification,
     /// The template data. It is built lazily, because some integrations render no template.
-    data: OnceLock<Data>,
+    data: Scratch<Data>,
     /// The template data with mentions and links in labels and annotations escaped, for the default templates. It is
     /// built lazily, and is `None` if there is nothing to escape.
-    escaped_data: OnceLock<Option<Data>>,
+    escaped_data: Scratch<Option<Arc<Data>>>,
     is_offline: bool,
     secrets: Vec<String>,
     sent_secrets: &'a Mutex<Vec<String>>,
@@ -180,8 +180,8 @@ impl Sender {
             rules: self.rules,
             templates: &self.templates,
             notification,
-            data: OnceLock::new(),
-            escaped_data: OnceLock::new(),
+            data: Scratch::default(),
+            escaped_data: Scratch::default(),
             is_offline: self.is_offline(),
             secrets: Vec::new(),
             sent_secrets: &self.sent_secrets,
@@ -193,6 +193,7 @@ impl Sender {
     /// # Errors
     /// The request got no response. It is retried unless the URL is invalid.
     pub async fn exchange(&self, request: Request) -> Result<Response, NotifyError> {
+        footprint::sends(request.body.len());
         let limit = request.timeout.or(self.timeout);
         let answer = self.client.send(Request { timeout: limit, ..request }).await;
         if let Ok(response) = &answer {

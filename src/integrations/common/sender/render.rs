@@ -1,7 +1,7 @@
 //! Renders the templated fields of a message. If a template fails, or the service has refused its text, a built-in
 //! fallback text takes its place.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, sync::Arc};
 
 use super::{FIELD_BYTES_MAX, Render};
 use crate::{
@@ -37,7 +37,7 @@ impl Render<'_> {
         let text = match self.substitute_for_form(field, source) {
             Some(text) => text,
             None if !is_html && !source.contains("{{") => source.to_owned(),
-            None => match self.execute(source, is_html, self.data_for(source, is_html), bytes) {
+            None => match self.execute(source, is_html, &self.data_for(source, is_html), bytes) {
                 Ok(rendered) => return Ok(rendered),
                 Err(error) => self.substitute_for_error(field, &error)?,
             },
@@ -184,23 +184,23 @@ impl Render<'_> {
 
     /// The labels that all alerts have in common.
     #[must_use]
-    pub fn common_labels(&self) -> &Labels {
-        &self.data().common_labels
+    pub fn common_labels(&self) -> Labels {
+        self.data().common_labels.clone()
     }
 
-    pub(super) fn data(&self) -> &Data {
+    pub(super) fn data(&self) -> Arc<Data> {
         self.data.get_or_init(|| self.notification.template_data())
     }
 
     /// Returns the data with which to render the template `source`. Mentions and links in labels are escaped only if
     /// no template of the user's takes part, because those may rely on them.
-    pub(super) fn data_for(&self, source: &str, is_html: bool) -> &Data {
+    pub(super) fn data_for(&self, source: &str, is_html: bool) -> Arc<Data> {
         if is_html || !self.rules.escapes_markup || !self.templates.is_wholly_default(source) {
             return self.data();
         }
 
-        let escaped = || markup::escaped(self.notification).map(|notification| notification.template_data());
-        self.escaped_data.get_or_init(escaped).as_ref().unwrap_or_else(|| self.data())
+        let escaped = || markup::escaped(self.notification).map(|notification| Arc::new(notification.template_data()));
+        Option::clone(&self.escaped_data.get_or_init(escaped)).unwrap_or_else(|| self.data())
     }
 
     /// Returns the built-in fallback text for `field`, whose template has failed with `error`. Fails instead if the

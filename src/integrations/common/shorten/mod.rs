@@ -26,17 +26,11 @@ use super::{
     sender::FIELD_BYTES_MAX,
 };
 use crate::{
-    base::blocking,
+    base::{blocking, memory_plan::MemoryPlan},
     integrations::Notification,
     template::{Data, Rendered},
 };
 
-/// The memory limit (`--alerts.max-memory`) divided by this number gives the maximum size of a rendered text, but no
-/// less than 1 MiB and no more than 25 MiB. The divisor is large because a text takes up to ten times its size while it
-/// is rendered and encoded.
-const BUDGET_PER_BYTE: usize = 32;
-/// The maximum size of any rendered text. Few mail servers accept more, and no other service does.
-const TEXT_BYTES_MAX: usize = 25 << 20;
 /// The maximum number of resolved alerts that stay in an overlong text when resolved alerts are dropped to make room
 /// for firing ones.
 const RESOLVED_KEPT_MAX: usize = 3;
@@ -60,7 +54,7 @@ pub struct Shortener<'a> {
 /// Returns the maximum size in bytes of a rendered text, derived from the memory limit `--alerts.max-memory`.
 #[must_use]
 pub fn affordable_bytes(notification: &Notification) -> usize {
-    (notification.memory_budget / BUDGET_PER_BYTE).clamp(FIELD_BYTES_MAX, TEXT_BYTES_MAX)
+    MemoryPlan { alerts: notification.memory_budget }.message_text()
 }
 
 impl Shortener<'_> {

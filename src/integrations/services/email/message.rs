@@ -62,8 +62,8 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Composes the mail, and shortens its text and HTML if it exceeds `bytes_max`. With `None`, the server's limit is not
-/// known yet. To save memory, only the beginning of a large mail is then rendered, and [`Message::is_whole`] is false.
+/// Composes the mail, and shortens its text and HTML if it exceeds `bytes_max`. With `None`, only
+/// the beginning of a large mail is rendered, and [`Message::is_whole`] is false.
 pub(super) fn compose(
     config: &EmailConfig,
     inputs: &Inputs<'_>,
@@ -86,7 +86,8 @@ pub(super) fn compose(
 
     let is_whole = parts.iter().all(|part| part.body.is_whole);
     let receiver = Arc::clone(&inputs.notification.receiver);
-    Ok(Message { from, to, text, is_whole, receiver })
+    // The copy has no spare capacity. mimalloc would keep that in `shrink_to_fit`.
+    Ok(Message { from, to, text: text.as_str().to_owned(), is_whole, receiver })
 }
 
 struct Writer<'a> {

@@ -49,7 +49,7 @@ async fn a_storm_to_slow_integrations_is_sent_in_turns_and_each_message_once() {
         assert_eq!((told(&world, index).len(), world.hook(index).requests().len()), (GROUPS, GROUPS));
     }
     let at_once: usize = (0..3).map(|index| world.hook(index).most_at_once()).sum();
-    assert!((20..=30).contains(&at_once), "{at_once} messages at once");
+    assert!((15..=20).contains(&at_once), "{at_once} messages at once");
     assert!(world.metric("limit_reached_total{limit=\"messages\"}") > 0);
     assert_eq!(world.metric("notifications_in_flight"), 0);
 }
@@ -94,4 +94,26 @@ async fn a_reload_that_removes_an_integration_frees_the_memory_for_the_others() 
     assert_eq!([0, 1].map(|index| told(&world, index).len()), [GROUPS; 2]);
     assert_eq!(world.hook(2).requests().len(), begun);
     assert_eq!(world.metric("notifications_in_flight"), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_fallback_hears_of_a_message_that_has_waited_a_minute_for_memory() {
+    let world = World::new(Setup { group_by: vec!["alertname"], has_fallback: true, ..Setup::new(1.0, 300.0, 3600.0) });
+    world.alerts.set_memory_max(1 << 19);
+    world.hook(0).script(vec![Answer::ConfirmAfter(500.0); 9]);
+    post_large(&world, ["a", "b", "c"].map(str::to_owned), "all");
+    world.at(10.0).await;
+    post_large(&world, ["late".to_owned()], "all");
+
+    let alarm = || {
+        let mut alarms = world.hook_of("fallback", 0).requests().into_iter().flat_map(|request| request.alerts);
+        alarms.find(|alarm| alarm.labels.get("alert") == Some("late"))
+    };
+    world.at(69.0).await;
+    assert!(alarm().is_none());
+
+    world.at(90.0).await;
+    assert!(world.hook(0).requests().iter().all(|request| request.firing != ["late"]));
+    let texts = format!("{:?}", alarm().unwrap().annotations);
+    assert!(texts.contains("wait for memory"), "{texts}");
 }

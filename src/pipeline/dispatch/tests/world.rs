@@ -223,6 +223,8 @@ pub struct Setup {
     pub mute: Option<(&'static str, &'static str)>,
     /// The names of further receivers. Each gets a child route with `continue` and the matcher `to=~".*NAME.*"`.
     pub others: Vec<&'static str>,
+    /// Whether the receiver `fallback` is told what `team` does not get.
+    pub has_fallback: bool,
     pub tracer: Tracer,
     pub peer: Peer,
     pub open_files_max: Option<u64>,
@@ -243,6 +245,7 @@ impl Setup {
             has_interval: false,
             mute: None,
             others: vec![],
+            has_fallback: false,
             tracer: Tracer::off(),
             peer: Peer::alone(),
             open_files_max: None,
@@ -261,6 +264,12 @@ impl Setup {
         let child =
             |name: &&str| json!({"receiver": name, "matchers": [format!("to=~\".*{name}.*\"")], "continue": true});
         let mut routes: Vec<Value> = self.others.iter().map(child).collect();
+        let mut receivers: Vec<Value> = others.chain([receiver("team", &self.hooks)]).collect();
+        if self.has_fallback {
+            let matchers = ["alertname=NotificationUndelivered"];
+            routes.push(json!({"receiver": "fallback", "matchers": matchers, "group_by": ["..."]}));
+            receivers.push(receiver("fallback", &[false]));
+        }
         // The root route cannot have time intervals.
         if self.has_interval {
             let intervals = if self.mute.is_some() { vec!["mute"] } else { vec![] };
@@ -273,7 +282,7 @@ impl Setup {
                 "receiver": "team", "group_by": self.group_by, "routes": routes,
                 "group_wait": ms(self.wait), "group_interval": ms(self.interval), "repeat_interval": ms(self.repeat),
             },
-            "receivers": others.chain([receiver("team", &self.hooks)]).collect::<Vec<_>>(),
+            "receivers": receivers,
             "inhibit_rules": self.inhibit,
             "time_intervals": [{"name": "mute", "time_intervals": [{"times": [{"start_time": start, "end_time": end}]}]}],
         });
