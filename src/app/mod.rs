@@ -20,6 +20,7 @@ mod opened;
 mod receiver_test;
 pub mod rehearsal;
 mod reload;
+mod reload_summary;
 pub mod shadow;
 mod signals;
 mod state;

@@ -11,7 +11,7 @@ use arc_swap::{ArcSwap, ArcSwapOption};
 use tokio::sync::{Mutex, Semaphore};
 use xxhash_rust::xxh64::Xxh64;
 
-use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch};
+use super::{BUILD, Env, Machine, Notifiers, State, Telemetry, auto_reload::Watch, reload_summary};
 use crate::{
     base::{
         clock::{Clock, delta},
@@ -45,8 +45,9 @@ use crate::{
 pub enum ApplyError {
     #[error("failed to parse templates: {0}")]
     Templates(#[from] TemplateError),
+    /// An integration cannot be built. `position` is the index of its receiver in the file.
     #[error("receiver {receiver:?}, {integration}[{index}]: {source}")]
-    Receiver { receiver: String, integration: &'static str, index: usize, source: BuildError },
+    Receiver { receiver: String, position: usize, integration: &'static str, index: usize, source: BuildError },
     #[error(transparent)]
     Tracing(#[from] otlp::ApplyError),
 }
@@ -140,8 +141,12 @@ impl Planner {
 
         let used = config.route.used_receivers();
         let mut integrations = HashMap::with_capacity(used.len());
-        for receiver in config.receivers.iter().filter(|receiver| used.contains(&*receiver.name)) {
-            let built = build(receiver, &context, &self.machine.notifiers, &loaded.expansion)?;
+        for (position, receiver) in config.receivers.iter().enumerate() {
+            if !used.contains(&*receiver.name) {
+                continue;
+            }
+
+            let built = build(receiver, position, &context, &self.machine.notifiers, &loaded.expansion)?;
             integrations.insert(Arc::clone(&receiver.name), built);
         }
         Ok((templates, integrations))
@@ -217,6 +222,7 @@ fn warn_of_routes(route: &Route) {
 
 fn build(
     receiver: &Receiver,
+    position: usize,
     context: &BuildContext,
     notifiers: &Notifiers,
     expansion: &Arc<Expansion>,
@@ -224,6 +230,7 @@ fn build(
     let one = |config: &integrations::IntegrationConfig| {
         let notifier = notifiers(&receiver.name, config, context).map_err(|source| ApplyError::Receiver {
             receiver: receiver.name.to_string(),
+            position,
             integration: config.kind,
             index: config.index,
             source: BuildError::Settings(expansion.hide(&source.to_string())),
@@ -295,8 +302,8 @@ pub(super) struct Reloader {
     dispatcher: Dispatcher,
     /// A lock that lets only one reload run at a time.
     reloading: Mutex<()>,
-    /// Why the last reload failed, if it did. Auto-reload then retries even without a change, because the cause may be
-    /// a file that is not watched, such as a Kubernetes Secret that is mounted late.
+    /// A summary of why the last reload failed, if it did. Auto-reload then retries even without a change, because the
+    /// cause may be a file that is not watched, such as a Kubernetes Secret that is mounted late.
     last_error: Arc<ArcSwapOption<String>>,
 }
 
@@ -346,7 +353,8 @@ impl Reloader {
         tracing::info!(component = "configuration", file, "Loading configuration file");
 
         let outcome = self.replace();
-        self.last_error.store(outcome.as_ref().err().map(|error| Arc::new(error.to_string())));
+        let summary = outcome.as_ref().err().map(|error| reload_summary::of(error, &self.planner.path));
+        self.last_error.store(summary.map(Arc::new));
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;
         }

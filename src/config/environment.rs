@@ -103,7 +103,7 @@ impl Expansion {
             let expanded = VARIABLE.replace_all(text, |found: &Captures<'_>| {
                 let value = environment(&found[1]).unwrap_or_else(|| {
                     let reason = format!("the environment variable {} is not set", &found[1]);
-                    faults.push(Fault { line: Some(line), reason, ..Fault::default() });
+                    faults.push(Fault { line: Some(line), reason, kind: FaultKind::UnsetVariable, ..Fault::default() });
                     String::new()
                 });
                 self.variables.push((value.clone(), found[0].to_owned()));

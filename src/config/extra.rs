@@ -44,7 +44,8 @@ fn named(path: &Path, places: &[Place], error: ConfigError) -> ConfigError {
         let key = if fault.path.is_empty() { String::new() } else { format!("{}: ", fault.path) };
         format!("{}{line}: {key}{}", path.display(), fault.reason)
     };
-    ConfigError::Extra(Vec::from_iter(faults.iter().map(text)).join("; "))
+    let message = Vec::from_iter(faults.iter().map(text)).join("; ");
+    ConfigError::Extra { path: path.to_owned(), message, faults }
 }
 
 impl<'p> ExtraFile<'p> {

@@ -31,8 +31,9 @@ const NAMES: [(char, &str); 14] = [
 pub fn point_out(error: ConfigError, file: &str) -> ConfigError {
     let (mut message, mut faults) = match error {
         ConfigError::Invalid { message, faults } => (message, faults),
-        ConfigError::Extra(text) => {
-            return ConfigError::Extra(text.clone() + &in_quotation(&text).unwrap_or_default());
+        ConfigError::Extra { path, message, faults } => {
+            let remark = in_quotation(&message).unwrap_or_default();
+            return ConfigError::Extra { path, message: message + &remark, faults };
         }
         other => return other,
     };

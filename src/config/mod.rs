@@ -7,7 +7,8 @@
 //! The steps are: [`yaml`] parses the text into nodes. `schema` and the integrations' settings check each block by
 //! itself. `inherit` and `references` work across blocks. `dump` and `convert` produce the dump and the [`model`].
 //!
-//! No error and no dump contains a secret. Files that the configuration names are read where they are used.
+//! No dump contains a secret, and no error the value of a secret key. Files that the configuration names are read
+//! where they are used.
 
 mod content;
 mod convert;
@@ -46,7 +47,7 @@ use crate::{
         files,
     },
     go::yaml::{
-        FAULTS_MAX, Fault, SyntaxError, Tree,
+        FAULTS_MAX, Fault, FaultKind, SyntaxError, Tree,
         decode::{Context, Decode as _, Decoder, Stop, Structure as _},
     },
     net::settings::{HttpConfig, client::http_config, http::Http},
@@ -104,7 +105,7 @@ pub struct Loaded {
     pub expansion: Arc<Expansion>,
 }
 
-/// Why a configuration was refused. The text never holds a secret.
+/// Why a configuration was refused. After a typing error, the text can quote a secret (see [`Fault`]).
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     #[error("{message}")]
@@ -118,9 +119,9 @@ pub enum ConfigError {
     Read { path: PathBuf, source: std::io::Error },
     #[error("{}: {source}", path.display())]
     NoText { path: PathBuf, source: NotText },
-    /// The errors in `--config.extra-file` as one text, each with its file, line and key.
-    #[error("{0}")]
-    Extra(String),
+    /// The errors in the `--config.extra-file` at `path`. `message` gives each with its file, line and key.
+    #[error("{message}")]
+    Extra { path: PathBuf, message: String, faults: Vec<Fault> },
 }
 
 impl From<Stop> for ConfigError {
@@ -132,7 +133,7 @@ impl From<Stop> for ConfigError {
 impl From<SyntaxError> for ConfigError {
     fn from(error: SyntaxError) -> Self {
         let message = error.to_string();
-        let fault = Fault { line: Some(error.line), reason: error.reason, ..Fault::default() };
+        let fault = Fault { line: Some(error.line), reason: error.reason, kind: FaultKind::Syntax, ..Fault::default() };
         ConfigError::Invalid { message, faults: vec![fault] }
     }
 }

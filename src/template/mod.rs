@@ -41,11 +41,24 @@ use set::{Program, Set};
 #[error("{message}")]
 pub struct TemplateError {
     message: String,
+    /// The file's name and the line, for a syntax error.
+    place: Option<Box<(Arc<str>, usize)>>,
 }
 
 impl TemplateError {
     fn new(message: impl Into<String>) -> Self {
-        TemplateError { message: message.into() }
+        TemplateError { message: message.into(), place: None }
+    }
+
+    fn of_syntax(name: &Arc<str>, line: usize, reason: &str) -> Self {
+        let message = format!("template: {name}:{line}: {reason}");
+        TemplateError { message, place: Some(Box::new((Arc::clone(name), line))) }
+    }
+
+    /// Returns the name of the file and the line of a syntax error. `None` for other errors.
+    #[must_use]
+    pub fn place(&self) -> Option<(&str, usize)> {
+        self.place.as_deref().map(|(name, line)| (&**name, *line))
     }
 
     /// Hides the template text that a parse error quotes, by replacing it with `<secret>`. It relies on the parser to

@@ -252,3 +252,39 @@ fn status_has_the_error_of_a_failed_reload_until_one_succeeds() {
         assert_eq!(server.text("/status").contains("undefined receiver"), has_failed);
     }
 }
+
+#[test]
+fn status_locates_the_error_of_a_failed_reload_and_quotes_nothing_from_the_files() {
+    const MAIN: &str = "alertmanager.yml";
+    const GOOD: &str = "route: {receiver: r}\nreceivers:\n- name: unused\n- name: r\n";
+    let hook = |keys: &str| format!("{GOOD}  webhook_configs:\n  - {{{keys}}}\n");
+    let http = |keys: &str| hook(&format!("url: 'http://127.0.0.1:9/', http_config: {{{keys}}}"));
+
+    let dir = dir_with(GOOD);
+    let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).unwrap();
+    write("extra.yml", "");
+    write("a.tmpl", "\n{{ s3cret }}");
+    let extra = format!("--config.extra-file={}", dir.path().join("extra.yml").display());
+    let server = Server::start(dir.path(), &[&extra, "--config.expand-env"]);
+
+    for (file, text, says) in [
+        (MAIN, http("basic_auth: {password:s3cret}"), "alertmanager.yml, line 6: unknown key"),
+        (MAIN, hook("url:http://127.0.0.1:9/s3cret"), "alertmanager.yml, line 6: unknown key"),
+        (MAIN, hook("url: *s3cret"), "alertmanager.yml, line 6: invalid YAML"),
+        (MAIN, hook("url: $(s3cret)"), "alertmanager.yml, line 6: environment variable that is not set"),
+        (MAIN, hook("max_alerts: s3cret"), "alertmanager.yml, line 6: value of the wrong type"),
+        (MAIN, format!("{GOOD}  labels: {{s3cret: a, s3cret: b}}"), "alertmanager.yml, line 5: repeated key"),
+        (MAIN, GOOD.replace("receiver: r", "receiver: s3cret"), "alertmanager.yml, line 1: undefined receiver"),
+        (MAIN, http("tls_config: {ca_file: s3cret}"), "alertmanager.yml, line 6: unusable certificate"),
+        (MAIN, format!("{GOOD}templates: [a.tmpl]"), "a.tmpl, line 2: invalid template"),
+        ("extra.yml", "\nreceivers: [{name:s3cret}]".to_owned(), "extra.yml, line 2: unknown key"),
+    ] {
+        write(MAIN, GOOD);
+        write(file, &text);
+        let (code, answer) = server.post("/-/reload", &json!({})).unwrap();
+        assert!(code == 500 && answer.contains("s3cret"), "{text}: {answer}");
+
+        let page = server.text("/status").replace("<wbr>", "");
+        assert!(page.contains(says) && !page.contains("s3cret"), "{text}: {page}");
+    }
+}

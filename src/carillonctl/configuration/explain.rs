@@ -114,7 +114,12 @@ fn allowed(fault: &Fault, places: &[Place]) -> String {
         FaultKind::UnnamedReceiver => "a receiver called null needs quotes: \"null\"",
         FaultKind::Conflict => "keep one of them, remove the others",
         FaultKind::NoGlobal => "set it in the receiver, or for all in global",
-        FaultKind::Other => "",
+        FaultKind::Syntax
+        | FaultKind::UnknownKey
+        | FaultKind::RepeatedKey
+        | FaultKind::UnsetVariable
+        | FaultKind::WrongType
+        | FaultKind::Other => "",
     };
     text.to_owned()
 }

@@ -212,9 +212,9 @@ impl<'t> Decoder<'t> {
         &self.issues
     }
 
-    /// Records the unmarshal error `text` for the value that is being decoded.
-    pub fn issue(&mut self, line: u32, text: impl std::fmt::Display) {
-        self.key_issue(line, "", FaultKind::Other, text.to_string(), &[]);
+    /// Records that the map that is being decoded has a key twice. `shown` is that key as the message quotes it.
+    pub(super) fn repeated_key(&mut self, line: u32, shown: &str) {
+        self.key_issue(line, "", FaultKind::RepeatedKey, format!("key {shown} already set in map"), &[]);
     }
 
     fn key_issue(&mut self, line: u32, key: &str, kind: FaultKind, reason: String, allowed: &[&'static str]) {
@@ -431,7 +431,7 @@ impl<'t> Decoder<'t> {
     /// result of a failed decode.
     pub fn mismatch(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
         let is_text = matches!(view, View::Scalar { scalar, .. } if scalar.tag() == "!!str");
-        let kind = if is_text { FaultKind::TextForMap } else { FaultKind::Other };
+        let kind = if is_text { FaultKind::TextForMap } else { FaultKind::WrongType };
         self.mismatch_as(kind, view, line, wanted)
     }
 
@@ -448,7 +448,7 @@ impl<'t> Decoder<'t> {
     /// Records that the node `view` is not of the type `wanted`, and quotes the start of its value. Use it only where a
     /// number or a boolean is expected, since those are not secrets. Always returns `false`.
     pub fn mismatch_shown(&mut self, view: &View<'_>, line: u32, wanted: &str) -> bool {
-        self.mismatch_shown_as(FaultKind::Other, view, line, wanted)
+        self.mismatch_shown_as(FaultKind::WrongType, view, line, wanted)
     }
 
     pub(super) fn mismatch_shown_as(&mut self, kind: FaultKind, view: &View<'_>, line: u32, wanted: &str) -> bool {
@@ -488,7 +488,7 @@ impl<'t> Decoder<'t> {
                 self.key_issue(
                     key_line,
                     &name,
-                    FaultKind::Other,
+                    FaultKind::UnknownKey,
                     format!("field {name} not found in type {}", T::LABEL),
                     &keys,
                 );
@@ -501,7 +501,7 @@ impl<'t> Decoder<'t> {
                     self.key_issue(
                         key_line,
                         &name,
-                        FaultKind::Other,
+                        FaultKind::RepeatedKey,
                         format!("field {name} already set in type {}", T::LABEL),
                         &[],
                     );

@@ -3,7 +3,8 @@
 /// The maximum number of errors that are kept for one YAML document. Later ones are dropped.
 pub const FAULTS_MAX: usize = 1000;
 
-/// One error in a YAML document, with its location. `reason` never contains a secret.
+/// One error in a YAML document, with its location. `path` and `reason` quote keys, and after a typing error a key can
+/// be a secret, as in `{password:VALUE}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fault {
     /// The line of the error, counted from 1. `None` if only the error's key path is known, from which the caller can
@@ -25,9 +26,15 @@ impl Fault {
     }
 }
 
-/// The category of a [`Fault`]. Only the categories that callers treat specially have a variant.
+/// The category of a [`Fault`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FaultKind {
+    Syntax,
+    UnknownKey,
+    RepeatedKey,
+    UnsetVariable,
+    /// A value has the wrong type, and no other variant says more.
+    WrongType,
     NotBool,
     NotList,
     /// A string was given where a map was expected.
@@ -51,6 +58,37 @@ pub enum FaultKind {
     NoGlobal,
     #[default]
     Other,
+}
+
+impl FaultKind {
+    /// Describes the category in fixed words, which reveal nothing of the document.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            FaultKind::Syntax => "invalid YAML",
+            FaultKind::UnknownKey => "unknown key",
+            FaultKind::RepeatedKey => "repeated key",
+            FaultKind::UnsetVariable => "environment variable that is not set",
+            FaultKind::WrongType | FaultKind::TextForMap => "value of the wrong type",
+            FaultKind::NotBool => "value that is neither true nor false",
+            FaultKind::NotList => "value that is not a list",
+            FaultKind::Duration => "invalid duration",
+            FaultKind::Matcher => "invalid matcher",
+            FaultKind::Regex => "invalid regular expression",
+            FaultKind::MissingPort => "address without a port",
+            FaultKind::UrlScheme => "URL with an unsupported scheme",
+            FaultKind::TlsVersion => "unknown TLS version",
+            FaultKind::Weekday => "invalid weekday",
+            FaultKind::Month => "invalid month",
+            FaultKind::TimesReversed => "time range that does not end after its start",
+            FaultKind::UnnamedReceiver => "receiver without a name",
+            FaultKind::UndefinedReceiver => "undefined receiver",
+            FaultKind::UndefinedInterval => "undefined time interval",
+            FaultKind::Conflict => "keys that exclude each other",
+            FaultKind::NoGlobal => "setting that neither the receiver nor global has",
+            FaultKind::Other => "invalid or missing setting",
+        }
+    }
 }
 
 /// Appends `step`, a key or an index such as `[0]`, to `path`.

@@ -167,7 +167,7 @@ fn decode_text_map<'t, T: Decode + Default>(
 
         if map.contains_key(&name) {
             let line = decoder.line(*value);
-            decoder.issue(line, format_args!("key {} already set in map", quote(&name)));
+            decoder.repeated_key(line, &quote(&name));
             continue;
         }
         map.insert(name, item);
@@ -281,7 +281,7 @@ impl FreeMap {
                     Doc::Text(text) => quote(text),
                     other => format!("{other:?}"),
                 };
-                decoder.issue(line, format_args!("key {shown} already set in map"));
+                decoder.repeated_key(line, &shown);
             }
             self.entries.push((key, value));
         }

@@ -105,7 +105,7 @@ impl Parser<'_> {
 
     fn error<T>(&self, message: impl AsRef<str>) -> Parsed<T> {
         let line = self.tokens.get(self.furthest).map_or(1, |token| token.line);
-        Err(TemplateError::new(format!("template: {}:{line}: {}", self.name, message.as_ref())))
+        Err(TemplateError::of_syntax(&self.name, line, message.as_ref()))
     }
 
     fn unexpected<T>(&self, token: &Token, context: &str) -> Parsed<T> {

@@ -81,7 +81,7 @@ pub struct Handles {
     pub metrics: Arc<Metrics>,
     /// The current configuration, which a reload replaces.
     pub config: Arc<ArcSwap<Loaded>>,
-    /// Why the last reload failed, if it did.
+    /// Why the last reload failed, if it did. The text quotes nothing from the configuration.
     pub reload_error: Arc<ArcSwapOption<String>>,
     pub alerts: Arc<Alerts>,
     pub silences: Arc<Silences>,

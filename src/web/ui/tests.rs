@@ -527,12 +527,12 @@ async fn the_login_is_the_author_and_read_only_users_change_nothing() {
     assert_eq!(&*browser.api.silences.all()[0].created_by, "ann");
 
     browser.api.metrics.config_last_reload_successful.set(0);
-    browser.api.reload_error.store(Some(std::sync::Arc::new("unknown anchor 'hunter2' referenced".to_owned())));
-    assert!(browser.page("/status").await.contains("hunter2"));
+    browser.api.reload_error.store(Some(std::sync::Arc::new("a.yml, line 2: unknown key".to_owned())));
+    assert!(browser.page("/status").await.contains("unknown key"));
 
     browser.login = Some("bob".into());
     let status = browser.page("/status").await;
-    assert!(status.contains("The log says why") && !status.contains("hunter2"), "{status}");
+    assert!(status.contains("The log says why") && !status.contains("unknown key"), "{status}");
     for path in ["/alerts", "/silences", "/alerts?view=flat"] {
         let page = browser.page(path).await;
         assert!(

@@ -52,7 +52,7 @@ pub struct NodeInfo<'a> {
     pub alerts: &'a Alerts,
     pub silences: &'a Silences,
     pub dispatcher: &'a Dispatcher,
-    /// Why the last reload failed, if the visitor may reload. After a typing error, the text can quote a password.
+    /// Why the last reload failed, if the visitor may reload.
     pub reload_error: Option<&'a str>,
 }
 
@@ -168,7 +168,7 @@ fn configuration(cx: &Context<'_>, metrics: &Metrics, reload_error: Option<&str>
             loaded.map(|at| html!(" of {}", at)),
             reload_error.map_or_else(
                 || html!(" The log says why."),
-                |error| html!("<br><code>{}</code>", html::Prose(&html::cut(error, 1000)))
+                |error| html!(" The log has the whole error.<br><code>{}</code>", html::Prose(&html::cut(error, 1000)))
             )
         )
     }
