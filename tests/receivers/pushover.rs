@@ -1,3 +1,5 @@
+use carillon::integrations::Notification;
+
 use crate::{
     conduct::{Conduct, OTHER_SECRET, SECRET, STANDARD, is_unsendable},
     fixture::{build, firing, resolved, update, with_long},
@@ -96,6 +98,47 @@ async fn the_tags_of_html_count_against_the_limit_and_stay_whole() {
     let message = parameter(&vendor.last(), "message").unwrap();
     assert_eq!(message, "<b>ж</b>".repeat(127) + "<b>…</b>");
     assert_eq!(message.chars().count(), 1024);
+}
+
+fn link(length: usize) -> String {
+    format!("<a href=\"http://p/{}\">Graph</a>", "x".repeat(length))
+}
+
+async fn html_message(template: &str, notification: &Notification) -> String {
+    let vendor = vendor().await;
+    let more = format!(", html: true, message: '{template}'");
+    build(&config_with(&vendor.address.to_string(), &more)).notify(notification).await.unwrap();
+
+    let message = parameter(&vendor.last(), "message").unwrap();
+    assert!(message.chars().count() <= 1024, "{message}");
+    message
+}
+
+#[tokio::test(start_paused = true)]
+async fn links_give_way_if_all_the_text_then_fits() {
+    for (links, kept) in [
+        (link(900), link(900)),
+        (link(1100), "Graph".to_owned()),
+        (link(990), "Graph".to_owned()),
+        (link(1100) + &link(10), format!("Graph{}", link(10))),
+        (link(600) + &link(600), link(600) + "Graph"),
+    ] {
+        let message = html_message(&format!("<b>Full</b> {links} the summary"), &firing()).await;
+        assert_eq!(message, format!("<b>Full</b> {kept} the summary"));
+    }
+
+    let of_each = format!("{{{{ range .Alerts }}}}{} {{{{ .Labels.instance }}}};{{{{ end }}}}", link(1100));
+    assert_eq!(html_message(&of_each, &update()).await, "Graph a;Graph b;");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_text_that_is_cut_loses_its_long_links_and_keeps_the_short_ones() {
+    let text = "host-{{ .Labels.instance }} ".repeat(200);
+    let template = format!("{{{{ range .Alerts }}}}- {} {} {text}{{{{ end }}}}", link(900), link(10));
+    for notification in [firing(), update()] {
+        let message = html_message(&template, &notification).await;
+        assert!(message.starts_with(&format!("- Graph {} {}", link(10), "host-a ".repeat(120))), "{message}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -9,6 +9,8 @@ use crate::template::html_escaped;
 
 /// The ellipsis that is appended to a truncated text.
 const MARK: &str = "…";
+/// A link is long if fewer than this many of its size fit a limit.
+const SHORT_LINKS_PER_TEXT: usize = 4;
 
 /// The maximum length of a text, in the unit that the vendor counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +20,8 @@ pub enum Limit {
     Bytes(usize),
     /// A number of bytes after JSON escaping, without the enclosing quotes.
     JsonBytes(usize),
-    /// A number of code points in HTML, markup included. Unlike [`Limit::Runes`], a cut keeps the markup valid.
+    /// A number of code points in HTML, markup included. Unlike [`Limit::Runes`], a cut keeps the markup valid, and
+    /// drops long links.
     Html(usize),
     /// A limit on the visible characters of HTML, as Telegram counts them. Only `&lt;`, `&gt;`, `&amp;`, `&quot;` and
     /// numeric entities count as one character, and in malformed HTML the tags count too. `bytes` is a second limit, on
@@ -78,18 +81,34 @@ impl Limit {
             Limit::Runes(limit) => truncate_runes(text, limit).0,
             Limit::Bytes(limit) => truncate_bytes(text, limit).0,
             Limit::JsonBytes(limit) => cut_json(text, limit),
-            Limit::Html(runes) | Limit::StrictHtml { runes, .. } => {
-                let attempt = |text: &str, limit| {
-                    let cut = cut_html(text, limit);
-                    self.allows(&cut).then_some(cut)
-                };
-                let longest = |text: &str| largest(runes, |limit| attempt(text, limit));
-
-                // If the first tag alone is too long, the markup is stripped.
-                let found = longest(text).or_else(|| longest(&html_escaped(&without_markup(text))));
-                found.map(|(cut, _)| cut).unwrap_or_default()
-            }
+            Limit::Html(_) => self.cut_markup(&without_long_links(text, |text| self.allows(text))),
+            Limit::StrictHtml { .. } => self.cut_markup(text),
         }
+    }
+
+    fn cut_markup(self, html: &str) -> String {
+        let attempt = |text: &str, limit| {
+            let cut = cut_html(text, limit);
+            self.allows(&cut).then_some(cut)
+        };
+        let longest = |text: &str| largest(self.limit(), |limit| attempt(text, limit));
+
+        // If the first tag alone is too long, the markup is stripped.
+        let found = longest(html).or_else(|| longest(&html_escaped(&without_markup(html))));
+        found.map(|(cut, _)| cut).unwrap_or_default()
+    }
+
+    /// Returns all the text of `html`, with the links for which this limit leaves room. Returns `None` if the text is
+    /// too long even without links.
+    #[must_use]
+    pub fn with_fewer_links(self, html: &str) -> Option<String> {
+        let attempt = |bytes| {
+            let text = with_links_within(html, bytes);
+            self.allows(&text).then_some(text)
+        };
+
+        let bare = attempt(0)?;
+        Some(largest(self.bytes_max(), attempt).map_or(bare, |(text, _)| text))
     }
 
     /// Returns what is left of this limit after `text` has been counted against it.
@@ -243,17 +262,29 @@ pub fn without_markup(text: &str) -> String {
 /// is replaced by its text. Telegram mentions are always kept, and do not count.
 #[must_use]
 pub fn with_links_within(html: &str, mut bytes: usize) -> String {
+    retain_links(html, |tag| {
+        let Some(left) = bytes.checked_sub(tag.len()) else { return false };
+        bytes = left;
+        true
+    })
+}
+
+/// Replaces each long link in `html` by its text, so that it does not displace what follows it when `html` is
+/// truncated. `fits` says whether a text is within the limit.
+#[must_use]
+pub fn without_long_links(html: &str, fits: impl Fn(&str) -> bool) -> String {
+    retain_links(html, |tag| fits(&[tag, "</a>"].concat().repeat(SHORT_LINKS_PER_TEXT)))
+}
+
+/// Replaces each link in `html` by its text, unless `keeps` accepts its start tag.
+fn retain_links(html: &str, mut keeps: impl FnMut(&str) -> bool) -> String {
     let mut out = String::with_capacity(html.len());
     let mut is_in_dropped_link = false;
     for piece in pieces(html) {
         match piece.tag() {
             // Telegram writes a mention as a link.
             Some("a" | "A") if piece.0.contains("tg://user") => out.push_str(piece.0),
-            Some("a" | "A") if piece.0.len() > bytes => is_in_dropped_link = true,
-            Some("a" | "A") => {
-                bytes -= piece.0.len();
-                out.push_str(piece.0);
-            }
+            Some("a" | "A") if !keeps(piece.0) => is_in_dropped_link = true,
             Some("/a" | "/A") if is_in_dropped_link => is_in_dropped_link = false,
             _ => out.push_str(piece.0),
         }
@@ -325,7 +356,10 @@ mod tests {
     fn html_counts_its_markup_and_keeps_tags_whole() {
         let text = "<b>ab</b> &lt;<a href=\"http://x/?a=1\">link</a> < 5 & 6";
         assert_eq!(Limit::Html(0).length(text), text.len());
-        assert_eq!(Limit::Html(43).cut(text), "<b>ab</b> &lt;<a href=\"http://x/?a=1\">…</a>");
+        assert_eq!(Limit::Html(23).cut(text), "<b>ab</b> &lt;link < 5…");
+
+        let late_link = format!("{}<a href=\"http://x/?a=1\">link</a>", "x".repeat(90));
+        assert_eq!(Limit::Html(119).cut(&late_link), "x".repeat(90) + "<a href=\"http://x/?a=1\">…</a>");
         assert_eq!(Limit::Html(9).cut(text), "<b>a…</b>");
         assert_eq!(Limit::Html(4).cut(text), "ab …", "the first tag does not fit");
         assert_eq!(without_markup(text), "ab <link < 5 & 6");
@@ -371,6 +405,10 @@ mod tests {
                     let cut = max_length.cut(&text);
                     prop_assert!(max_length.allows(&cut), "{max_length:?} {cut:?}");
                     let kept = cut.split('…').next().unwrap();
+                    let text = match max_length {
+                        Limit::Html(_) => without_long_links(&text, |text| max_length.allows(text)),
+                        _ => text.clone(),
+                    };
                     let may_lose_markup = max_length == Limit::Html(limit) && text.starts_with('<');
                     prop_assert!(may_lose_markup || text.starts_with(kept), "{max_length:?} {cut:?}");
                 }

@@ -174,7 +174,7 @@ impl Pushover {
     fn message(&self, render: &Render<'_>) -> Result<String, NotifyError> {
         let source = &self.config.message;
         let text = if self.config.html {
-            render.fitted_as(Syntax::InlineHtml, "message", source, Limit::Html(MESSAGE_RUNES_MAX))?
+            html_message(render, source)?
         } else {
             render.fitted("message", source, Limit::Runes(MESSAGE_RUNES_MAX))?
         };
@@ -184,6 +184,23 @@ impl Pushover {
             trimmed => Ok(trimmed.to_owned()),
         }
     }
+}
+
+/// Renders the message as HTML. Pushover counts the addresses of links, so links give way before any text does.
+fn html_message(render: &Render<'_>, source: &str) -> Result<String, NotifyError> {
+    let max_length = Limit::Html(MESSAGE_RUNES_MAX);
+    let all = render.listing("message", source, true)?;
+    if all.is_whole && max_length.allows(&all.text) {
+        return Ok(all.text);
+    }
+
+    if all.is_whole
+        && let Some(text) = max_length.with_fewer_links(&all.text)
+    {
+        tracing::warn!(integration = "pushover", limit = MESSAGE_RUNES_MAX, "Left out links of message");
+        return Ok(text);
+    }
+    render.fitted_as(Syntax::InlineHtml, "message", source, max_length)
 }
 
 impl Notifier for Pushover {

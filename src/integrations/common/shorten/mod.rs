@@ -22,7 +22,7 @@ use self::{
     syntax::lines_from_end,
 };
 use super::{
-    limit::{largest, largest_of_few},
+    limit::{largest, largest_of_few, without_long_links},
     sender::FIELD_BYTES_MAX,
 };
 use crate::{
@@ -185,6 +185,9 @@ impl Shortener<'_> {
     /// Builds a shortened message from three pieces: as much of the start of `text` as fits, the template's footer
     /// `ending`, and a remark with the alert count `total` and a link. Returns `None` if nothing fits.
     fn beginning_before(&self, text: &str, ending: &str, total: &str) -> Option<String> {
+        let with_short_links = (self.syntax == Syntax::InlineHtml).then(|| without_long_links(text, self.fits));
+        let text = with_short_links.as_deref().unwrap_or(text);
+
         let gap = if ending.is_empty() { String::new() } else { format!("{0}…{0}", self.syntax.line_break()) };
         let note = self.syntax.note(&format!("… {total}. See more"), self.alerts_url);
         let attempt = |bytes| {
