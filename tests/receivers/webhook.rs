@@ -90,10 +90,11 @@ async fn what_http_config_reads_from_files_is_not_shown() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn quoted_and_blank_texts_of_a_payload_stay_texts() {
+async fn a_quoted_text_of_a_payload_stays_a_text_and_a_blank_one_is_null() {
     let vendor = Vendor::start(|_| Answer::status(200)).await;
-    let payload = r#"{id: '"{{ len .Alerts }}"', count: '{{ len .Alerts }}', team: '{{ .CommonLabels.team }}'}"#;
+    let payload = r#"{id: '"{{ len .Alerts }}"', count: '{{ len .Alerts }}', team: '{{ .CommonLabels.team }}',
+        text: '{{ .CommonLabels.team | toJson }}'}"#;
     let notifier = build(&format!("webhook_configs: [{{url: 'http://{}/', payload: {payload}}}]", vendor.address));
     notifier.notify(&firing()).await.unwrap();
-    assert_eq!(vendor.last().json(), serde_json::json!({"id": "1", "count": 1, "team": ""}));
+    assert_eq!(vendor.last().json(), serde_json::json!({"id": "1", "count": 1, "team": null, "text": ""}));
 }

@@ -32,10 +32,11 @@ pub fn render<E>(value: &Doc, render_text: &mut impl FnMut(&str) -> Result<Strin
     })
 }
 
-/// Parses the rendered `text` as YAML. It stays a string if it is blank, invalid YAML or a YAML string, or if parsing
-/// would lose data. A JSON string is unquoted, which lets a template ask for the string `15129` rather than the number.
+/// Parses the rendered `text` as YAML. A blank text is null. It stays a string if it is invalid YAML or a YAML string,
+/// or if parsing would lose data. A JSON string is unquoted, which lets a template ask for the string `15129` rather
+/// than the number.
 fn read(text: String) -> Payload {
-    if is_plain_word(&text) || text.trim().is_empty() {
+    if is_plain_word(&text) {
         return Payload::Text(text);
     }
 
@@ -124,8 +125,9 @@ mod tests {
             ("1_000", "1000"),
             ("1.5", "1.5"),
             ("1e3", "1000"),
-            ("", r#""""#),
-            (" \n", r#"" \n""#),
+            ("", "null"),
+            (" \n", "null"),
+            (r#""""#, r#""""#),
             (r#""15129""#, r#""15129""#),
             (r#""a" or "b""#, r#""\"a\" or \"b\"""#),
             ("null", "null"),
