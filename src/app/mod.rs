@@ -201,6 +201,9 @@ fn log_start(options: &Options) {
         tracing::warn!("--cluster.peer has no effect: this node runs alone, because --cluster.listen-address is empty");
     }
 
+    for flag in options.flags.iter().filter(|flag| flag.is_of_connect_api() && !flag.is_default) {
+        tracing::warn!("--{} is without effect: there is no Connect API", flag.name);
+    }
     for feature in &options.features.enabled {
         match Features::why_without_effect(feature) {
             Some(reason) => tracing::warn!(feature, reason, "feature is without effect"),

@@ -32,6 +32,7 @@ mod limits;
 mod lives;
 mod manual;
 mod migration;
+mod newer_alertmanager;
 mod on_call;
 mod own_templates;
 mod prometheus;

@@ -246,6 +246,9 @@ impl Report {
         if flag.value.is_empty() {
             return self.add(Severity::Good, about, SAME);
         }
+        if flag.is_of_connect_api() {
+            return self.add(Severity::Note, about, "without effect: there is no Connect API");
+        }
         if flag.name == "enable-feature" {
             return self.features(&flag.value);
         }

@@ -26,6 +26,7 @@ const fn flag(name: &'static str, kind: Kind, default: &'static str, help: &'sta
 use Kind::{Bool, Duration, Number, Repeated, Text};
 
 const NO_COLLECTOR: &str = "Accepted for compatibility; without effect, since there is no garbage collector.";
+const NO_CONNECT: &str = "Accepted for compatibility; without effect, since there is no Connect API.";
 
 /// All flags of the server. Each section of `--help` lists its flags in this order.
 pub(super) const FLAGS: &[Flag] = &[
@@ -157,6 +158,14 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("auto-gomemlimit", Bool("no-auto-gomemlimit"), "", NO_COLLECTOR),
     flag("auto-gomemlimit.refresh-interval", Duration, "0s", NO_COLLECTOR),
     flag("auto-gomemlimit.ratio", Text, "0.9", NO_COLLECTOR),
+    flag("api.connect.unary-concurrency", Number, "0", NO_CONNECT),
+    flag("api.connect.stream-concurrency", Number, "0", NO_CONNECT),
+    flag("api.connect.unary-timeout", Duration, "0", NO_CONNECT),
+    flag("api.connect.stream-idle-timeout", Duration, "0", NO_CONNECT),
+    flag("api.connect.stream-lifetime", Duration, "0", NO_CONNECT),
+    flag("api.connect.read-max-bytes", Number, "0", NO_CONNECT),
+    flag("api.connect.send-max-bytes", Number, "0", NO_CONNECT),
+    flag("api.connect.max-request-body-bytes", Number, "0", NO_CONNECT),
     flag("cluster.listen-address", Text, "0.0.0.0:9094", "Address of the cluster protocol; empty: no cluster."),
     flag("cluster.advertise-address", Text, "", "Address that peers shall use, <ip>:<port>."),
     flag("cluster.peer-name", Text, "", "Name of this node."),

@@ -43,7 +43,7 @@ const SECTIONS: [(Section, &str); 11] = [
 impl Section {
     fn of(flag: &Flag) -> Self {
         match flag.name.split_once('.').unwrap_or((flag.name, "")) {
-            ("auto-gomemlimit", _) | ("web", "ui-path") => Section::WithoutEffect,
+            ("api" | "auto-gomemlimit", _) | ("web", "ui-path") => Section::WithoutEffect,
             ("config", _) => Section::Configuration,
             ("storage" | "data" | "decisions", _) => Section::Storage,
             ("alerts" | "dispatch" | "silences", _) => Section::Alerts,

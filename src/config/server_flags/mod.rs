@@ -36,6 +36,8 @@ use crate::{
     go::re2::Anchored,
 };
 
+const CONNECT_PREFIX: &str = "api.connect.";
+
 /// What the command line asks the program to do.
 #[derive(Debug)]
 pub enum Command {
@@ -318,6 +320,26 @@ pub struct ShownFlag {
     pub is_default: bool,
 }
 
+impl ShownFlag {
+    /// Whether this flag limits Alertmanager's Connect API, which Carillon lacks.
+    #[must_use]
+    pub fn is_of_connect_api(&self) -> bool {
+        self.name.starts_with(CONNECT_PREFIX)
+    }
+}
+
+/// Validates the flags of the Connect API. They have no effect, but a wrong value would stop a rollback.
+fn check_connect_limits(values: &Values<'_>) -> Result<(), CliError> {
+    for flag in FLAGS.iter().filter(|flag| flag.name.starts_with(CONNECT_PREFIX)) {
+        if flag.kind == Kind::Duration {
+            values.duration(flag.name)?;
+        } else {
+            values.number(flag.name)?;
+        }
+    }
+    Ok(())
+}
+
 /// Validates the flags for Go's memory limit. They have no effect, but values that Alertmanager rejects are rejected
 /// here too.
 fn check_memory_limit(values: &Values<'_>, features: &Features) -> Result<(), CliError> {
@@ -341,6 +363,7 @@ impl Options {
     fn from_matches(values: &Values<'_>) -> Result<Self, CliError> {
         let features = Features::parse(&values.text("enable-feature"))?;
         check_memory_limit(values, &features)?;
+        check_connect_limits(values)?;
         let shadow = ShadowOptions::from_matches(values)?;
         let reload_interval = values.positive("config.auto-reload-interval")?;
 
@@ -568,6 +591,20 @@ mod tests {
 
         let error = interval(&["--config.auto-reload", "--config.auto-reload-interval=0s"]).unwrap_err();
         assert_eq!(error, "--config.auto-reload-interval must be greater than 0");
+    }
+
+    #[test]
+    fn the_flags_of_the_connect_api_take_alertmanagers_values() {
+        for name in
+            ["unary-concurrency", "stream-concurrency", "read-max-bytes", "send-max-bytes", "max-request-body-bytes"]
+        {
+            let with = |value: &str| run(&[&format!("--api.connect.{name}={value}")]).is_ok();
+            assert!(with("4") && with("-1") && !with("1m"), "{name}");
+        }
+        for name in ["unary-timeout", "stream-idle-timeout", "stream-lifetime"] {
+            let with = |value: &str| run(&[&format!("--api.connect.{name}={value}")]).is_ok();
+            assert!(with("1m") && with("-1s") && !with("4"), "{name}");
+        }
     }
 
     #[test]
