@@ -74,16 +74,9 @@ impl EventRecorder {
 fn check_names<'a>(kind: &str, names: impl Iterator<Item = &'a String>) -> Result<(), Stop> {
     let mut seen = HashSet::new();
     for name in names.filter(|name| !name.is_empty()) {
-        let problem = if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)) {
-            "may contain only letters, digits, '-', '_' and '.'"
-        } else if name.len() > 128 {
-            "is longer than 128 characters"
-        } else if !seen.insert(name) {
-            "is not unique"
-        } else {
-            continue;
-        };
-        return Err(Stop::because(format!("event_recorder {kind} output name {name:?} {problem}")));
+        if !seen.insert(name) {
+            return Err(Stop::because(format!("event_recorder {kind} output name {name:?} is not unique")));
+        }
     }
     Ok(())
 }

@@ -241,16 +241,17 @@ fn load(section: &str, directory: &std::path::Path) -> Result<crate::config::Loa
 }
 
 #[test]
-fn names_are_optional_well_formed_and_unique_within_their_kind() {
+fn names_are_optional_may_be_any_text_and_are_unique_within_their_kind() {
     let load = |section: &str| load(section, ".".as_ref()).map(drop);
     assert_eq!(load("stdout_outputs: [{}, null, {name: a-1_.B}], file_outputs: [{name: a-1_.B, path: p}]"), Ok(()));
-    for (section, problem) in [
-        ("stdout_outputs: [{name: a}, {name: a}]", "is not unique"),
-        ("webhook_outputs: [{name: 'a b', url: 'http://h'}]", "only letters"),
-        ("kafka_outputs: [{name: 'a:b', brokers: [b], topic: t}]", "only letters"),
-        (&format!("file_outputs: [{{name: {}, path: p}}]", "a".repeat(129)), "longer than 128"),
+    assert!(load("stdout_outputs: [{name: a}, {name: a}]").unwrap_err().contains("is not unique"));
+
+    for section in [
+        "webhook_outputs: [{name: 'audit log', url: 'http://h'}]",
+        "kafka_outputs: [{name: 'a:\"é\"/b', brokers: [b], topic: t}]",
+        &format!("file_outputs: [{{name: {}, path: p}}]", "a".repeat(300)),
     ] {
-        assert!(load(section).unwrap_err().contains(problem), "{section}");
+        assert_eq!(load(section), Ok(()), "{section}");
     }
 }
 
