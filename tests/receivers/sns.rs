@@ -165,6 +165,47 @@ async fn a_role_is_assumed_once_until_its_credentials_end() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_session_name_and_tags_are_in_the_request_for_the_role() {
+    let vendor = Vendor::start(|_| Answer::status(403).body(error_body("AccessDenied"))).await;
+    let list = format!(
+        "sns_configs: [{{sigv4: {{region: eu-west-1, access_key: AK, secret_key: {SECRET}, role_arn: 'arn:role', \
+         session_name: am@site-1, tags: {{team: 'a & b', empty: ''}}}}, {TOPIC}, http_config: {}}}]",
+        through(&vendor.address.to_string())
+    );
+    build(&list).notify(&firing()).await.unwrap_err();
+
+    let asked = form(&vendor.last());
+    for (name, value) in [
+        ("RoleSessionName", "am@site-1"),
+        ("Tags.member.1.Key", "empty"),
+        ("Tags.member.1.Value", ""),
+        ("Tags.member.2.Key", "team"),
+        ("Tags.member.2.Value", "a & b"),
+    ] {
+        assert_eq!(asked[name], value, "{name}");
+    }
+}
+
+#[test]
+fn a_session_name_or_tags_that_cannot_reach_a_role_are_refused() {
+    for (keys, says) in [
+        ("session_name: am", "session_name can only be used with role_arn"),
+        ("tags: {a: b}", "tags can only be used with role_arn"),
+        ("role_arn: r, session_name: a", "session_name must have"),
+        ("role_arn: r, session_name: 'a b'", "session_name must have"),
+        ("role_arn: r, tags: {'': b}", "a key must have"),
+        (&format!("role_arn: r, tags: {{a: {}}}", "b".repeat(257)), "a value at most 256"),
+    ] {
+        let text = format!(
+            "{{route: {{receiver: r}}, receivers: [{{name: r, sns_configs: [{{sigv4: {{{keys}}}, {TOPIC}}}]}}]}}"
+        );
+        let options = carillon::config::LoadOptions::default();
+        let error = carillon::config::parse(&text, "/".as_ref(), &options).unwrap_err();
+        assert!(error.to_string().contains(says), "{keys}: {error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_role_that_is_denied_sends_nothing() {
     let vendor = Vendor::start(|_| Answer::status(403).body(error_body("AccessDenied"))).await;
     let list = format!(

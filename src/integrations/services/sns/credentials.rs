@@ -158,7 +158,8 @@ impl Provider<'_> {
         match self.settings.role_arn.as_str() {
             "" => Ok(base),
             arn => {
-                let role = Role { arn, external_id: &self.settings.external_id, session_name: "" };
+                let SigV4 { external_id, session_name, tags, .. } = self.settings;
+                let role = Role { arn, external_id, session_name, tags: Some(tags) };
                 self.assume_role(role, &base).await
             }
         }
@@ -184,7 +185,9 @@ impl Provider<'_> {
         if let Some(token_file) = self.environment.get("AWS_WEB_IDENTITY_TOKEN_FILE") {
             let arn = self.environment.get("AWS_ROLE_ARN").ok_or_else(|| unavailable("AWS_ROLE_ARN is not set"))?;
             let session_name = self.environment.get("AWS_ROLE_SESSION_NAME").unwrap_or_default();
-            return self.assume_role_with_token(Role { arn, external_id: "", session_name }, token_file).await;
+            return self
+                .assume_role_with_token(Role { arn, external_id: "", session_name, tags: None }, token_file)
+                .await;
         }
 
         match self.environment.get("AWS_PROFILE") {
@@ -222,6 +225,7 @@ impl Provider<'_> {
                 arn: profile.get("role_arn").unwrap_or_default(),
                 external_id: profile.get("external_id").unwrap_or_default(),
                 session_name: profile.get("role_session_name").unwrap_or_default(),
+                tags: None,
             };
 
             if let Some(token_file) = profile.get("web_identity_token_file") {

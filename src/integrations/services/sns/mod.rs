@@ -106,6 +106,8 @@ structure! {
         profile: String;
         role_arn: String;
         external_id: String;
+        session_name: String;
+        tags: BTreeMap<String, String>;
         use_fips_sts_endpoint: bool;
         service_name: String;
     }
@@ -117,8 +119,31 @@ impl SigV4 {
             self.access_key.is_empty() == self.secret_key.is_empty(),
             "must provide a AWS SigV4 Access key and Secret Key if credentials are specified in the SigV4 config",
         )?;
-        required(self.external_id.is_empty() || !self.role_arn.is_empty(), "external_id can only be used with role_arn")
+
+        let of_role = [
+            ("external_id", !self.external_id.is_empty()),
+            ("session_name", !self.session_name.is_empty()),
+            ("tags", !self.tags.is_empty()),
+        ];
+        for (key, is_given) in of_role {
+            required(!is_given || !self.role_arn.is_empty(), &format!("{key} can only be used with role_arn"))?;
+        }
+
+        required(
+            self.session_name.is_empty() || is_session_name(&self.session_name),
+            "session_name must have 2 to 64 letters, digits or characters of _+=,.@-",
+        )?;
+        required(
+            self.tags.iter().all(|(key, value)| (1..=128).contains(&key.len()) && value.len() <= 256),
+            "in tags, a key must have 1 to 128 bytes, and a value at most 256",
+        )
     }
+}
+
+/// Whether STS accepts `name` for the session of a role.
+fn is_session_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+=,.@-".contains(&byte);
+    (2..=64).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
 impl Settings for SnsConfig {

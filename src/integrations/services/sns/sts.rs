@@ -1,5 +1,7 @@
 //! Assumes IAM roles through STS, which exchanges other credentials or a web identity token for temporary credentials.
 
+use std::collections::BTreeMap;
+
 use url::form_urlencoded::Serializer;
 
 use super::{
@@ -21,12 +23,13 @@ const LIFETIME_SECONDS: &str = "900";
 /// merely failed to fetch the identity provider's key.
 const TRANSIENT: [&str; 2] = ["InvalidIdentityToken", "IDPCommunicationError"];
 
-/// An IAM role to assume through STS, with the external id and session name for the request.
+/// An IAM role to assume through STS, with the external id, session name and session tags for the request.
 #[derive(Clone, Copy)]
 pub(super) struct Role<'a> {
     pub arn: &'a str,
     pub external_id: &'a str,
     pub session_name: &'a str,
+    pub tags: Option<&'a BTreeMap<String, String>>,
 }
 
 impl Provider<'_> {
@@ -61,6 +64,11 @@ impl Provider<'_> {
         form.append_pair("Action", action).append_pair("Version", VERSION);
         form.append_pair("RoleArn", role.arn).append_pair("RoleSessionName", &self.session_name(role));
         form.extend_pairs(more.iter().filter(|(_, value)| !value.is_empty()));
+
+        for (number, (key, value)) in (1..).zip(role.tags.into_iter().flatten()) {
+            form.append_pair(&format!("Tags.member.{number}.Key"), key);
+            form.append_pair(&format!("Tags.member.{number}.Value"), value);
+        }
         form.finish()
     }
 
