@@ -205,7 +205,7 @@ impl GroupView {
             labels: group.labels.clone(),
             receiver: state.route.receiver.clone(),
             label_source: LabelSource::of(&state, external_url),
-            muted_by: state.route.intervals.muting(now).map(|(_, names)| names).unwrap_or_default(),
+            muted_by: state.route.intervals.all_muting(now),
             alerts: Vec::new(),
         };
         drop(state);
