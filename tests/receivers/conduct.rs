@@ -34,6 +34,7 @@ pub struct Conduct {
     pub always_retried: bool,
     /// Without an answer, another attempt is made.
     pub retried_without_response: bool,
+    pub reason_without_response: FailureReason,
 }
 
 /// The usual: only 429 and 5xx are tried again, the status is enough, no answer is worth another attempt.
@@ -43,6 +44,7 @@ pub const STANDARD: Conduct = Conduct {
     retried: &[429],
     always_retried: false,
     retried_without_response: true,
+    reason_without_response: FailureReason::Other,
 };
 
 impl Conduct {
@@ -115,7 +117,11 @@ impl Conduct {
     async fn no_answer_is_no_verdict(&self) {
         let (vendor, notifier) = self.vendor(Answer::none()).await;
         let error = notifier.notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.reason), (self.retried_without_response, FailureReason::Other), "{error}");
+        assert_eq!(
+            (error.retry, error.reason),
+            (self.retried_without_response, self.reason_without_response),
+            "{error}"
+        );
         assert_eq!(error.progress, Progress::Ambiguous);
         assert!(error.message.contains("<redacted>") && !error.message.contains("127.0.0.1"), "{error}");
 
@@ -206,9 +212,18 @@ pub fn shows_no_secret(text: &str) {
 
 /// Fails for good before anything is sent.
 pub async fn is_unsendable(notifier: &dyn Notifier, notification: &Notification, says: &str) -> NotifyError {
+    is_unsendable_as(FailureReason::Other, notifier, notification, says).await
+}
+
+pub async fn is_unsendable_as(
+    reason: FailureReason,
+    notifier: &dyn Notifier,
+    notification: &Notification,
+    says: &str,
+) -> NotifyError {
     let error = notifier.notify(notification).await.unwrap_err();
     assert!(error.message.contains(says), "{error}");
-    assert_eq!((error.retry, error.reason, error.progress), (false, FailureReason::Other, Progress::NotSent));
+    assert_eq!((error.retry, error.reason, error.progress), (false, reason, Progress::NotSent));
     error
 }
 

@@ -1,10 +1,10 @@
 //! No optional field costs the page.
 
-use carillon::integrations::Degradation;
+use carillon::integrations::{Degradation, FailureReason};
 use serde_json::json;
 
 use crate::{
-    conduct::is_unsendable,
+    conduct::is_unsendable_as,
     edge_cases::Running,
     fixture::{build, update},
     services::named,
@@ -115,10 +115,16 @@ async fn a_webhook_posts_to_its_own_channel_if_the_template_gives_none_that_exis
 
 #[tokio::test(start_paused = true)]
 async fn a_field_that_alone_says_where_to_send_is_required() {
-    for list in [
-        "slack_configs: [{api_url: 'http://127.0.0.1:1/api/chat.postMessage', channel: '{{ .Nope }}'}]",
-        "wechat_configs: [{api_url: 'http://127.0.0.1:1/', api_secret: s, corp_id: c, to_user: '{{ .Nope }}'}]",
+    for (list, reason) in [
+        (
+            "slack_configs: [{api_url: 'http://127.0.0.1:1/api/chat.postMessage', channel: '{{ .Nope }}'}]",
+            FailureReason::Other,
+        ),
+        (
+            "wechat_configs: [{api_url: 'http://127.0.0.1:1/', api_secret: s, corp_id: c, to_user: '{{ .Nope }}'}]",
+            FailureReason::TemplateError,
+        ),
     ] {
-        is_unsendable(&*build(list), &update(), "failed to template").await;
+        is_unsendable_as(reason, &*build(list), &update(), "failed to template").await;
     }
 }

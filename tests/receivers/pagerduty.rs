@@ -4,7 +4,7 @@ use carillon::integrations::{FailureReason, Progress};
 use serde_json::json;
 
 use crate::{
-    conduct::{Conduct, SECRET, STANDARD, is_unsendable},
+    conduct::{Conduct, SECRET, STANDARD, is_unsendable_as},
     fixture::{build, firing, resolved, update, with_long},
     tunnel::through,
     vendor::{Answer, Vendor},
@@ -117,7 +117,8 @@ async fn a_service_key_selects_the_first_version_of_the_api() {
 async fn version_1_retries_a_403_and_takes_the_reason_from_the_status() {
     for (status, again, reason) in [
         (400, false, FailureReason::ClientError),
-        (403, true, FailureReason::AuthError),
+        (401, false, FailureReason::AuthError),
+        (403, true, FailureReason::PagerDutyForbidden),
         (429, true, FailureReason::RateLimited),
         (500, true, FailureReason::ServerError),
     ] {
@@ -125,16 +126,48 @@ async fn version_1_retries_a_403_and_takes_the_reason_from_the_status() {
         let error = build(&v1(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
         assert_eq!((error.retry, error.reason, error.progress), (again, reason, Progress::Refused));
     }
+    assert_eq!(FailureReason::PagerDutyForbidden.as_str(), "rateLimited");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failure_before_the_request_has_its_own_reason() {
+    let vendor = vendor().await;
+    let empty = tempfile::NamedTempFile::new().unwrap();
+    let address = vendor.address.to_string();
+
+    for key in ["routing_key", "service_key"] {
+        for (keys, reason, says) in [
+            (format!("{key}_file: /no/key"), FailureReason::FileReadError, "/no/key"),
+            (format!("{key}_file: '{}'", empty.path().display()), FailureReason::ConfigError, "empty"),
+            (format!("{key}: k, details: {{a: .nan}}"), FailureReason::EncodingError, "NaN"),
+        ] {
+            let list = format!("pagerduty_configs: [{{{keys}, http_config: {}}}]", through(&address));
+            is_unsendable_as(reason, &*build(&list), &firing(), says).await;
+        }
+    }
+    assert!(vendor.seen().is_empty());
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_empty_key_sends_nothing() {
     for key in ["routing_key", "service_key"] {
         let list = format!("pagerduty_configs: [{{{key}: '{{{{ .CommonLabels.nope }}}}'}}]");
-        is_unsendable(&*build(&list), &firing(), &format!("{key} is empty after templating")).await;
+        is_unsendable_as(
+            FailureReason::ConfigError,
+            &*build(&list),
+            &firing(),
+            &format!("{key} is empty after templating"),
+        )
+        .await;
     }
     let broken = format!("pagerduty_configs: [{{routing_key: '{SECRET}{{{{'}}]");
-    let error = is_unsendable(&*build(&broken), &firing(), "failed to template pagerduty routing_key").await;
+    let error = is_unsendable_as(
+        FailureReason::TemplateError,
+        &*build(&broken),
+        &firing(),
+        "failed to template pagerduty routing_key",
+    )
+    .await;
     crate::conduct::shows_no_secret(&error.message);
 }
 
@@ -143,9 +176,10 @@ async fn the_configured_timeout_is_kept() {
     let vendor = Vendor::start(|_| Answer::status(202).late(Duration::from_secs(100))).await;
     let error = build(&config_with(&vendor.address.to_string(), ", timeout: 2s")).notify(&firing()).await.unwrap_err();
     assert!(error.message.ends_with(": configured pagerduty timeout reached (2s)"), "{error}");
+    assert_eq!((error.retry, error.reason), (true, FailureReason::ContextDeadlineExceeded));
 }
 
 #[tokio::test(start_paused = true)]
 async fn vendor_failures_are_handled() {
-    Conduct { config, retried: &[429], ..STANDARD }.check().await;
+    Conduct { config, retried: &[429], reason_without_response: FailureReason::RequestError, ..STANDARD }.check().await;
 }

@@ -47,7 +47,7 @@ async fn a_good_status_needs_success_in_the_answer() {
 
     vendor.answer_with(|_| Answer::status(200).body("<html>"));
     let error = notifier.notify(&firing()).await.unwrap_err();
-    assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::Other, Progress::Ambiguous));
+    assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::ClientError, Progress::Ambiguous));
 }
 
 #[tokio::test]

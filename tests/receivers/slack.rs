@@ -148,7 +148,7 @@ async fn a_good_status_alone_is_no_success() {
         ),
         (Answer::status(200).body("no_text"), false, FailureReason::ClientError, "error response from Slack: no_text"),
         (Answer::status(200), false, FailureReason::ClientError, "error response from Slack: "),
-        (json("{\"ok\":"), true, FailureReason::Other, "could not unmarshal JSON response"),
+        (json("{\"ok\":"), true, FailureReason::ClientError, "could not unmarshal JSON response"),
         (
             Answer::status(400).body("invalid_payload"),
             false,

@@ -4,7 +4,7 @@ use carillon::integrations::{FailureReason, Progress};
 use serde_json::json;
 
 use crate::{
-    conduct::{Logs, OTHER_SECRET, SECRET, is_unsendable, shows_no_secret},
+    conduct::{Logs, OTHER_SECRET, SECRET, is_unsendable, is_unsendable_as, shows_no_secret},
     fixture::{build, firing, resolved, update},
     vendor::{Answer, Seen, Vendor},
 };
@@ -111,6 +111,20 @@ async fn the_vendors_answer_determines_the_retry_and_the_failure_reason() {
         assert!(error.message.starts_with(says), "{error}");
         assert_eq!((error.retry, error.reason), (again, reason), "{error}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rate_limit_in_the_answer_is_labelled_as_other_and_slows_the_retries() {
+    let vendor = vendor(|_| said(45009, "api freq out of limit")).await;
+    let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
+    assert_eq!((error.retry, error.reason.as_str(), error.reason.slows_retries()), (true, "other", true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failing_template_counts_as_a_template_error() {
+    let vendor = vendor(|_| said(0, "ok")).await;
+    let notifier = build(&config_with(&vendor.address.to_string(), ", agent_id: '{{ fail }}'"));
+    is_unsendable_as(FailureReason::TemplateError, &*notifier, &firing(), "agent_id").await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,8 +18,21 @@ use table::Registrar;
 use crate::base::clock::Clock;
 
 /// The values of the label `reason` in `alertmanager_notifications_failed_total`.
-pub const FAILURE_REASONS: [&str; 7] =
-    ["other", "clientError", "serverError", "authError", "rateLimited", "contextCanceled", "contextDeadlineExceeded"];
+pub const FAILURE_REASONS: [&str; 13] = [
+    "other",
+    "clientError",
+    "serverError",
+    "authError",
+    "rateLimited",
+    "contextCanceled",
+    "contextDeadlineExceeded",
+    "templateError",
+    "fileReadError",
+    "configError",
+    "encodingError",
+    "requestError",
+    "missingContext",
+];
 
 /// The values of the label `limit` in `alertmanager_limit_reached_total`.
 const LIMITS: [&str; 15] = [
@@ -217,6 +230,7 @@ fn build_info(build: BuildInfo) -> Result<IntGauge, prometheus::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::integrations::FailureReason;
 
     const BUILD: BuildInfo = BuildInfo {
         version: "0.34.0",
@@ -232,6 +246,8 @@ mod tests {
 
     #[test]
     fn series_of_every_integration_and_reason_start_at_zero() {
+        assert_eq!(FAILURE_REASONS, FailureReason::ALL.map(FailureReason::as_str));
+
         let metrics = Metrics::new(MetricsOptions::default(), BUILD, &Clock::system());
         metrics.start_integrations(crate::integrations::NAMES);
         let text = String::from_utf8(metrics.scrape().unwrap()).unwrap();

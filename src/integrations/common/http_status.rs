@@ -127,6 +127,12 @@ pub fn unreadable(message: &str) -> NotifyError {
     }
 }
 
+/// Like [`unreadable`], with the reason that Alertmanager gives to every bad 2xx response of Slack and Rocket.Chat.
+#[must_use]
+pub fn unreadable_as_client_error(message: &str) -> NotifyError {
+    unreadable(message).with_reason(FailureReason::ClientError)
+}
+
 /// Returns the wait that the `Retry-After` header asks for, in seconds or as a date. `None` if the header is missing,
 /// invalid or in the past.
 #[must_use]

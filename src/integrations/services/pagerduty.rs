@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use serde::Deserialize;
 
 use crate::{
+    base::clock::Clock,
     go::yaml::{
         Payload,
         decode::{Decoder, Stop},
@@ -15,8 +16,8 @@ use crate::{
         structure::structure,
     },
     integrations::{
-        BuildContext, BuildError, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture, Receipt, Settings,
-        Shared,
+        BuildContext, BuildError, FailureReason, GlobalKeys, Notification, Notifier, NotifyError, NotifyFuture,
+        Receipt, Settings, Shared,
         common::{
             http_status,
             inherit::inherit_url,
@@ -148,13 +149,14 @@ impl Settings for PagerDutyConfig {
         let sender = Sender::new("pagerduty", self.http_config.as_deref(), context)?
             .with_timeout(self.timeout())
             .with_subject("description");
-        Ok(Box::new(PagerDuty { sender, config: self.clone() }))
+        Ok(Box::new(PagerDuty { sender, clock: context.clock.clone(), config: self.clone() }))
     }
 }
 
 /// The notifier for one PagerDuty service.
 struct PagerDuty {
     sender: Sender,
+    clock: Clock,
     config: PagerDutyConfig,
 }
 
@@ -178,9 +180,9 @@ impl PagerDuty {
         let outcome = match (&service_key, &routing_key) {
             (Some(key), _) => self.send_v1(&mut render, key, notification).await,
             (None, Some(key)) => self.send_v2(&mut render, key, notification).await,
-            (None, None) => Err(http_status::unsendable("neither a service key nor a routing key is configured")),
+            (None, None) => Err(misconfigured("neither a service key nor a routing key is configured")),
         };
-        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error.with_template_reason()))
     }
 
     async fn send_v1(
@@ -192,7 +194,13 @@ impl PagerDuty {
         let key = key_of(render, "service_key", key).await?;
         let event = self.event(render, key, notification)?;
         let body = event.within_limit(render, |event| event.write_v1())?;
-        self.post(V1_URL.to_owned(), body, &[403]).await
+
+        let response = self.post(V1_URL.to_owned(), body).await?;
+        let outcome = self.check(&response, &[403]);
+        if response.status == 403 {
+            return outcome.map_err(|error| error.with_reason(FailureReason::PagerDutyForbidden));
+        }
+        outcome
     }
 
     async fn send_v2(
@@ -204,7 +212,8 @@ impl PagerDuty {
         let key = key_of(render, "routing_key", key).await?;
         let event = self.event(render, key, notification)?;
         let body = event.within_limit(render, |event| self.write_v2(render, event))?;
-        self.post(HttpUrl::text(self.config.url.as_ref()), body, &[429]).await
+        let response = self.post(HttpUrl::text(self.config.url.as_ref()), body).await?;
+        self.check(&response, &[429])
     }
 
     fn event(&self, render: &Render<'_>, key: String, notification: &Notification) -> Result<Event, NotifyError> {
@@ -317,9 +326,18 @@ impl PagerDuty {
         Ok(())
     }
 
-    async fn post(&self, url: String, body: String, retry_codes: &[u16]) -> Result<(), NotifyError> {
-        let response = self.sender.exchange(Request::post_json(url, body)).await?;
-        http_status::check_with(&response, retry_codes, self.sender.now(), error_detail)
+    async fn post(&self, url: String, body: String) -> Result<Response, NotifyError> {
+        let start = self.clock.monotonic();
+        self.sender.exchange(Request::post_json(url, body)).await.map_err(|error| {
+            let has_timed_out = self.config.timeout().is_some_and(|limit| self.clock.monotonic() - start >= limit);
+            let reason =
+                if has_timed_out { FailureReason::ContextDeadlineExceeded } else { FailureReason::RequestError };
+            error.with_reason(reason)
+        })
+    }
+
+    fn check(&self, response: &Response, retry_codes: &[u16]) -> Result<(), NotifyError> {
+        http_status::check_with(response, retry_codes, self.sender.now(), error_detail)
     }
 }
 
@@ -375,16 +393,24 @@ impl Event {
     }
 
     fn write_details(&self, out: &mut String) -> Result<(), NotifyError> {
-        json::push_payload(out, &self.details).map_err(http_status::unsendable)
+        json::push_payload(out, &self.details)
+            .map_err(|error| http_status::unsendable(error).with_reason(FailureReason::EncodingError))
     }
 }
 
 async fn key_of(render: &mut Render<'_>, what: &str, source: &SecretSource) -> Result<String, NotifyError> {
-    let key = render.secret(what, source).await?;
+    let template = render.plain_secret(what, source).await;
+    let template = template.map_err(|error| error.with_reason(FailureReason::FileReadError))?;
+
+    let key = render.secret_text(what, template)?;
     if key.is_empty() {
-        return Err(http_status::unsendable(format!("{what} is empty after templating")));
+        return Err(misconfigured(&format!("{what} is empty after templating")));
     }
     Ok(key)
+}
+
+fn misconfigured(message: &str) -> NotifyError {
+    http_status::unsendable(message).with_reason(FailureReason::ConfigError)
 }
 
 /// Returns the reason from a JSON error response. It is empty for any other body, such as the plain text with which a

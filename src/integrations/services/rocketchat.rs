@@ -259,7 +259,9 @@ fn check_response(response: &Response) -> Result<(), NotifyError> {
             let reason = http_status::reason_or_body(response, &reply.error);
             Err(http_status::refused_content(&format!("error response from Rocket.Chat: {reason}")))
         }
-        Err(error) => Err(http_status::unreadable(&format!("could not read the answer of Rocket.Chat: {error}"))),
+        Err(error) => {
+            Err(http_status::unreadable_as_client_error(&format!("could not read the answer of Rocket.Chat: {error}")))
+        }
     }
 }
 

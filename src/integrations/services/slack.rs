@@ -577,7 +577,7 @@ impl Slack {
 
 fn plain_reply(response: &Response) -> Result<Reply, Refusal> {
     if !response.body_complete {
-        return Err(http_status::unreadable("could not read the answer").into());
+        return Err(http_status::unreadable_as_client_error("could not read the answer").into());
     }
 
     let body = String::from_utf8_lossy(&response.body);
@@ -590,8 +590,9 @@ fn plain_reply(response: &Response) -> Result<Reply, Refusal> {
 }
 
 fn json_reply(response: &Response) -> Result<Reply, Refusal> {
-    let reply: Reply = serde_json::from_slice(&response.body)
-        .map_err(|error| http_status::unreadable(&format!("could not unmarshal JSON response: {error}")))?;
+    let reply: Reply = serde_json::from_slice(&response.body).map_err(|error| {
+        http_status::unreadable_as_client_error(&format!("could not unmarshal JSON response: {error}"))
+    })?;
     if reply.ok {
         return Ok(reply);
     }

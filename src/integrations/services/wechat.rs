@@ -168,7 +168,7 @@ impl WeChat {
     async fn send(&self, notification: &Notification) -> Result<Receipt, NotifyError> {
         let mut render = self.sender.render(notification);
         let outcome = self.send_with_token(&mut render).await;
-        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error))
+        outcome.map(|()| Receipt::default()).map_err(|error| render.hide(error.with_template_reason()))
     }
 
     async fn send_with_token(&self, render: &mut Render<'_>) -> Result<(), NotifyError> {
@@ -312,7 +312,7 @@ fn refusal(reply: &Reply) -> NotifyError {
     let wait = wecom::rate_limit(code);
     NotifyError {
         retry: code == BUSY || wait.is_some(),
-        reason: if wait.is_some() { FailureReason::RateLimited } else { FailureReason::Other },
+        reason: if wait.is_some() { FailureReason::WeChatRateLimited } else { FailureReason::Other },
         retry_after: wait,
         ..http_status::refused(&format!("{} (error code {code})", reply.errmsg))
     }

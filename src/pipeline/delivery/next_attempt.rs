@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::attempt::{CutOff, Failure};
 use crate::{
     base::durations::{LOGIN_PAUSE, LONGEST_WAIT, RETRY_AFTER_MAX, RETRY_PAUSE},
-    pipeline::notify::{FailureReason, Progress},
+    pipeline::notify::Progress,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,8 +89,7 @@ impl LastFailure {
     /// `back_off` counts from `at`, the time of the failure, however long the attempt took.
     pub fn new(failure: &Failure, at: Instant, back_off: Duration, probe_turn: Option<Instant>) -> Self {
         let error = &failure.error;
-        let retry_after_max =
-            if error.reason == FailureReason::RateLimited { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
+        let retry_after_max = if error.reason.slows_retries() { RETRY_AFTER_MAX } else { LONGEST_WAIT.start };
 
         LastFailure {
             at,
@@ -140,7 +139,10 @@ impl RetryCause {
 #[cfg(test)]
 mod tests {
     use super::{CutShort::*, *};
-    use crate::{base::clock::Clock, pipeline::notify::retry};
+    use crate::{
+        base::clock::Clock,
+        pipeline::notify::{FailureReason, retry},
+    };
 
     const fn seconds(count: u64) -> Duration {
         Duration::from_secs(count)

@@ -71,7 +71,7 @@ impl Counters {
 
     /// Counts one notification that failed for `reason`.
     pub fn count_failure(&self, reason: FailureReason) {
-        let index = FailureReason::ALL.iter().position(|known| *known == reason);
+        let index = FailureReason::ALL.iter().position(|known| known.as_str() == reason.as_str());
         if let Some(counter) = index.and_then(|index| self.failed.get(index)) {
             counter.inc();
         }
