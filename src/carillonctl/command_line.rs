@@ -281,6 +281,21 @@ mod tests {
         assert!(cli(&["--alertmanager.url=a", "help", "silence", "add"]).unwrap_err().contains("--comment"));
     }
 
+    /// clap copies the value of a global flag to every argument with its id, in the commands above and below.
+    #[test]
+    fn no_argument_shares_its_id_with_one_of_an_enclosing_command() {
+        fn check(command: &clap::Command, enclosing: &[&clap::Id]) {
+            let mut ids = enclosing.to_vec();
+            for id in command.get_arguments().map(clap::Arg::get_id) {
+                assert!(!ids.contains(&id), "{} has a second argument with the id {id}", command.get_name());
+                ids.push(id);
+            }
+            command.get_subcommands().for_each(|below| check(below, &ids));
+        }
+
+        check(&Cli::command(), &[]);
+    }
+
     #[test]
     fn mistakes_are_reported_with_amtools_texts() {
         for (args, text) in [

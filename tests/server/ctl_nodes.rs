@@ -1,11 +1,13 @@
 //! `carillonctl` with the addresses of several nodes, of which some are down, hang or are not ready.
 
 use std::{
+    collections::BTreeSet,
     fs,
-    io::{BufReader, Write as _},
+    io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
     path::Path,
     process::Command,
+    sync::mpsc,
     thread,
 };
 
@@ -126,4 +128,50 @@ fn the_settings_name_all_nodes_for_any_command_and_doctor_asks_each() {
 
     let (_, text) = ctl(dir.path(), &[], "cluster doctor");
     assert!(text.contains(&format!("{down} does not answer")) && text.contains(&server.address), "{text}");
+}
+
+/// Starts a mock that answers each request with `body`. Returns its address, and the logins that it has got.
+fn mock_with_logins(body: &'static str) -> (String, mpsc::Receiver<String>) {
+    let (listener, address) = hanging();
+    let (sender, logins) = mpsc::channel();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let head = BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+            let logins: String = head.filter_map(|line| Some(line.split_once("Bearer ")?.1.to_owned())).collect();
+            let _ = sender.send(logins);
+            let _ =
+                write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        }
+    });
+    (address, logins)
+}
+
+#[test]
+fn replay_gives_each_server_only_its_own_login() {
+    let (prometheus, at_prometheus) = mock_with_logins(r#"{"data": {"yaml": "{}", "groups": [], "result": []}}"#);
+    let (node, at_node) = mock_with_logins("[]");
+    let dir = tempfile::tempdir().unwrap();
+    let home = dir.path().display();
+    fs::write(dir.path().join("config"), CONFIG).unwrap();
+    for name in ["node", "prometheus"] {
+        fs::write(dir.path().join(name), format!("authorization: {{credentials: {name}}}")).unwrap();
+    }
+
+    let logins = |flags: &str| {
+        let line = format!("replay --prometheus.url=http://{prometheus} --since=1h {home}/config{flags}");
+        let (has_succeeded, text) = ctl(dir.path(), &[&node], &line);
+        assert!(has_succeeded, "{text}");
+        [&at_node, &at_prometheus].map(|logins| Vec::from_iter(BTreeSet::from_iter(logins.try_iter())).join(","))
+    };
+    let of_node = format!(" --http.config.file={home}/node");
+    let of_prometheus = format!(" --prometheus.http.config.file={home}/prometheus");
+
+    assert_eq!(logins(&format!("{of_node}{of_prometheus}")), ["node", "prometheus"]);
+    assert_eq!(logins(&of_node), ["node", ""]);
+    assert_eq!(logins(&of_prometheus), ["", "prometheus"]);
+
+    let folder = dir.path().join(".config/amtool");
+    fs::create_dir_all(&folder).unwrap();
+    fs::write(folder.join("config.yml"), format!("http.config.file: {home}/node")).unwrap();
+    assert_eq!(logins(""), ["node", ""]);
 }

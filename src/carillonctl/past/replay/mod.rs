@@ -48,7 +48,7 @@ pub struct ReplayArgs {
     prometheus: Vec<String>,
     /// How to connect to it: a file in the form of http_config.
     #[arg(long = "prometheus.http.config.file", value_name = "FILE", value_parser = existing_file)]
-    http_config_file: Option<PathBuf>,
+    prometheus_http_config_file: Option<PathBuf>,
     /// An external label that it does not tell: name=value. May be repeated.
     #[arg(long, value_name = "LABEL")]
     label: Vec<String>,
@@ -208,7 +208,7 @@ async fn fetch(
     }
 
     // The credentials for Alertmanager must not be sent to Prometheus.
-    let globals = Globals { http_config_file: args.http_config_file.clone(), ..context.globals.clone() };
+    let globals = Globals { http_config_file: args.prometheus_http_config_file.clone(), ..context.globals.clone() };
     let labels = parse::pairs(context.mode, &args.label)?;
     let step = delta(Duration::from_secs(args.step.as_secs()));
 
