@@ -163,8 +163,8 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     let templates = Templates::load(&loaded.config.templates);
     let templates = templates.map(|templates| Arc::new(templates.with_clock(clock.clone())));
 
-    let errors = templates.iter().flat_map(|templates| unusable::settings(&loaded, templates, clock, &places));
-    let errors: Vec<Note> = errors.collect();
+    let unusable = templates.iter().flat_map(|templates| unusable::settings(&loaded, templates, clock, &places));
+    let (errors, of_variables): (Vec<Note>, Vec<Note>) = unusable.partition(|note| note.kind.is_none());
     if let Some(why) = errors.first().map(|first| first.what.clone()) {
         return Checked { errors, warnings: unread, ..checked }.refused(why);
     }
@@ -177,6 +177,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     found.extend(ports());
     found.extend(unread);
     found.extend(unmatched);
+    found.extend(of_variables);
     found.extend(template_check::misread_files(&loaded.config, &places));
     if let Ok(templates) = &templates {
         found.extend(template_check::failing_templates(&loaded.config, templates, clock, &places).await);

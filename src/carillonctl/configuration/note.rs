@@ -59,6 +59,8 @@ pub enum Kind {
     Payload,
     /// No error with `--strict`: the template works, and only loses some characters.
     Encoding,
+    /// No error with `--strict`: a variable has a dummy value, or none, wherever a configuration is only checked.
+    VariableValue,
 }
 
 impl Kind {
@@ -73,6 +75,7 @@ impl Kind {
                 | Kind::BypassedReceiver
                 | Kind::Payload
                 | Kind::Encoding
+                | Kind::VariableValue
         )
     }
 

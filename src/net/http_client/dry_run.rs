@@ -3,9 +3,12 @@
 //! The description is returned as an error, so that the integration redacts its secrets as in any other error. Of the
 //! client's own credentials only the header names are shown.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    collections::HashSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use http::HeaderName;
@@ -18,10 +21,18 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 
 /// A switch that makes HTTP clients describe their requests instead of sending them. Clones share the record of whether
 /// a request was made.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct DryRun {
     happened: Arc<AtomicBool>,
     is_offline: bool,
+    dummies: Arc<HashSet<String>>,
+}
+
+/// Leaves out the dummies, because they may be real keys.
+impl std::fmt::Debug for DryRun {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DryRun").field("is_offline", &self.is_offline).finish_non_exhaustive()
+    }
 }
 
 impl DryRun {
@@ -34,6 +45,18 @@ impl DryRun {
     #[must_use]
     pub fn offline() -> Self {
         DryRun { is_offline: true, ..DryRun::default() }
+    }
+
+    /// Creates an offline dry run that also leaves out each certificate, key, server name and proxy whose text is one of
+    /// `dummies`.
+    #[must_use]
+    pub fn offline_without(dummies: HashSet<String>) -> Self {
+        DryRun { dummies: Arc::new(dummies), ..DryRun::offline() }
+    }
+
+    #[must_use]
+    pub fn is_dummy(&self, text: &str) -> bool {
+        self.dummies.contains(text)
     }
 
     #[must_use]

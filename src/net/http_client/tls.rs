@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 use super::{
-    ClientOptions, DryRun,
+    ClientOptions,
     error::{ErrorKind, Failure, HttpConfigError},
     secret::{read_key, read_pem},
 };
@@ -98,14 +98,18 @@ impl TlsSetup {
         http2: bool,
         options: &ClientOptions,
     ) -> Result<Arc<Self>, HttpConfigError> {
-        if !options.dry_run.as_ref().is_some_and(DryRun::is_offline) {
+        let Some(dry_run) = options.dry_run.as_ref().filter(|dry_run| dry_run.is_offline()) else {
             return Self::new(settings, http2);
-        }
+        };
 
+        let is_known = |source: &TextSource| matches!(source, TextSource::Inline(text) if !dry_run.is_dummy(text));
         let mut inline = settings.clone();
-        inline.ca.take_if(|ca| matches!(ca, TextSource::File(_)));
-        inline.cert.take_if(|cert| matches!(cert, TextSource::File(_)));
-        inline.key.take_if(|key| matches!(key, SecretSource::File(_)));
+        inline.ca.take_if(|ca| !is_known(ca));
+        inline.cert.take_if(|cert| !is_known(cert));
+        inline.key.take_if(|key| !matches!(key, SecretSource::Inline(key) if !dry_run.is_dummy(&key.0)));
+        if dry_run.is_dummy(&inline.server_name) {
+            inline.server_name.clear();
+        }
 
         let half_of_pair = match (&inline.cert, &inline.key) {
             (Some(TextSource::Inline(cert)), None) => Identity::check_chain(cert.as_bytes()),
