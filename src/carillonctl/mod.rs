@@ -40,7 +40,6 @@ mod testing;
 
 use std::{
     io::{self, IsTerminal as _, Write},
-    path::PathBuf,
     process::ExitCode,
 };
 
@@ -61,12 +60,11 @@ use self::{
 /// Runs the program and returns its exit status. `arguments` excludes the program's name. Error messages begin with
 /// `name`.
 pub fn main(name: &str, arguments: impl IntoIterator<Item = String>) -> ExitCode {
-    let home = std::env::var_os("HOME").map(PathBuf::from);
     let mut out = terminal::Screen::over(io::BufWriter::new(io::stdout().lock()));
 
     let arguments: Vec<String> = arguments.into_iter().collect();
     let mut command_hint = None;
-    let result = match read_command_line(arguments.clone(), || settings::load(home.as_deref())) {
+    let result = match read_command_line(arguments.clone(), || settings::load(settings::paths(std::env::var_os))) {
         Ok(Action::Print(text)) => out.write_all(text.as_bytes()).map_err(CtlError::from),
         Ok(Action::Run(mut cli)) => {
             command_hint.clone_from(&cli.globals.command_hint);

@@ -1,11 +1,7 @@
 //! Reads amtool's settings files, which give flags default values. Each file is a flat YAML map from flag names to
 //! values.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, env, ffi::OsString, io, path::PathBuf};
 
 use crate::{
     base::files,
@@ -18,6 +14,8 @@ use crate::{
 /// The paths of the user's settings files, relative to the home directory.
 const HOME: [&str; 2] = [".config/amtool/config.yml", ".config/prometheus/amtool.yml"];
 const SYSTEM: [&str; 2] = ["/etc/amtool/config.yml", "/etc/prometheus/amtool.yml"];
+/// The path of a settings file below a directory that an XDG variable names.
+const XDG: &str = "amtool/config.yml";
 /// The former key of the setting `require-comment`, and its current key.
 const LEGACY: (&str, &str) = ("comment_required", "require-comment");
 /// The flag, and the key, for the address of a server.
@@ -35,17 +33,30 @@ pub enum SettingsError {
     Wrong { path: PathBuf, why: String },
 }
 
-/// Reads the default values of flags from the user's files below `home`, then from the system's files. The first file
-/// that sets a flag wins, and missing files are skipped.
+/// Returns the paths of the settings files: the user's, and then the system's. `variable` looks up an environment
+/// variable.
+pub fn paths(variable: impl Fn(&'static str) -> Option<OsString>) -> Vec<PathBuf> {
+    // The XDG specification says to ignore a relative path, which would let the working directory choose the server.
+    let below = |dir: PathBuf| dir.is_absolute().then(|| dir.join(XDG));
+
+    let mut paths = Vec::from_iter(variable("XDG_CONFIG_HOME").map(PathBuf::from).and_then(below));
+    if let Some(home) = variable("HOME").map(PathBuf::from) {
+        paths.extend(HOME.map(|name| home.join(name)));
+    }
+
+    paths.extend(variable("XDG_CONFIG_DIRS").and_then(|dirs| env::split_paths(&dirs).next()).and_then(below));
+    paths.extend(SYSTEM.map(PathBuf::from));
+    paths
+}
+
+/// Reads the default values of flags from the files at `paths`. The first file that sets a flag wins, and missing files
+/// are skipped.
 ///
 /// # Errors
 /// A file cannot be read or parsed.
-pub fn load(home: Option<&Path>) -> Result<BTreeMap<String, String>, SettingsError> {
-    let of_user = HOME.iter().filter_map(|name| home.map(|home| home.join(name)));
-    let of_system = SYSTEM.iter().map(PathBuf::from);
-
+pub fn load(paths: Vec<PathBuf>) -> Result<BTreeMap<String, String>, SettingsError> {
     let mut all: BTreeMap<String, String> = BTreeMap::new();
-    for path in of_user.chain(of_system) {
+    for path in paths {
         let text = match files::read_config_text(&path) {
             Ok(text) => text,
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
@@ -86,33 +97,44 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
 mod tests {
     use super::*;
 
+    /// Loads a file with each of `texts`, after a file that is missing.
+    fn loaded(texts: &[&str]) -> BTreeMap<String, String> {
+        let folder = tempfile::tempdir().unwrap();
+        let mut paths = vec![folder.path().join("missing")];
+        for (index, text) in texts.iter().enumerate() {
+            let path = folder.path().join(index.to_string());
+            std::fs::write(&path, text).unwrap();
+            paths.push(path);
+        }
+        load(paths).unwrap()
+    }
+
+    #[test]
+    fn an_absolute_xdg_directory_comes_before_the_fixed_paths_of_its_kind() {
+        let found = |user: &str, system: &str| {
+            let variables = BTreeMap::from([("HOME", "/h"), ("XDG_CONFIG_HOME", user), ("XDG_CONFIG_DIRS", system)]);
+            paths(|name| variables.get(name).map(OsString::from))
+        };
+        let of_home = ["/h/.config/amtool/config.yml", "/h/.config/prometheus/amtool.yml"];
+
+        let all = [&["/u/amtool/config.yml"][..], &of_home, &["/s/amtool/config.yml"], &SYSTEM].concat();
+        assert_eq!(found("/u", "/s:/t"), Vec::from_iter(all.iter().map(PathBuf::from)));
+
+        let fixed = Vec::from_iter([of_home, SYSTEM].concat().iter().map(PathBuf::from));
+        assert_eq!(found("", ""), fixed);
+        assert_eq!(found("u", "s:/t"), fixed);
+    }
+
     #[test]
     fn the_first_settings_file_wins_and_the_legacy_key_is_accepted() {
-        let home = tempfile::tempdir().unwrap();
-        let write = |name: &str, text: &str| {
-            let path = home.path().join(name);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, text).unwrap();
-        };
-        write(HOME[0], "output: json\ncomment_required: false\n");
-        write(HOME[1], "output: simple\nauthor: me\n");
-
-        let settings = load(Some(home.path())).unwrap();
+        let settings = loaded(&["output: json\ncomment_required: false\n", "output: simple\nauthor: me\n"]);
         let get = |name: &str| settings.get(name).map(String::as_str);
         assert_eq!((get("output"), get("author"), get("require-comment")), (Some("json"), Some("me"), Some("false")));
     }
 
     #[test]
     fn one_address_in_an_earlier_file_wins_over_several_in_a_later_one() {
-        let urls = |first: &str| {
-            let home = tempfile::tempdir().unwrap();
-            for (name, text) in HOME.iter().zip([first, "alertmanager.urls: b c"]) {
-                let path = home.path().join(name);
-                std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-                std::fs::write(path, text).unwrap();
-            }
-            load(Some(home.path())).unwrap().remove(URLS)
-        };
+        let urls = |first: &str| loaded(&[first, "alertmanager.urls: b c"]).remove(URLS);
 
         assert_eq!(urls("alertmanager.url: a"), None);
         assert_eq!(urls("alertmanager.urls: ' '").as_deref(), Some("b c"));

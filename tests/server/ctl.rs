@@ -17,6 +17,7 @@ fn ctl(dir: &Path, args: &[&str]) -> Output {
     Command::new(CTL)
         .args(args)
         .current_dir(dir)
+        .env_remove("XDG_CONFIG_HOME")
         .env("HOME", dir)
         .env_remove("NO_COLOR")
         .stdin(Stdio::null())

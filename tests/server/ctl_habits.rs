@@ -41,6 +41,7 @@ fn watched(name: &str, address: &str, line: &str) -> (i32, String, String) {
     let output = Command::new("script")
         .args(["--quiet", "--return", "--command", &command, "/dev/null"])
         .current_dir(dir.path())
+        .env_remove("XDG_CONFIG_HOME")
         .envs([("HOME", dir.path().to_str().unwrap()), ("SHELL", "/bin/sh")])
         .stdin(Stdio::null())
         .output()

@@ -16,6 +16,7 @@ fn on_terminal(home: &Path, columns: usize, line: &str) -> String {
     let output = Command::new("script")
         .args(["--quiet", "--return", "--command", &format!("stty cols {columns} -onlcr; {line}"), "/dev/null"])
         .current_dir(home)
+        .env_remove("XDG_CONFIG_HOME")
         .envs([("HOME", home.to_str().unwrap()), ("SHELL", "/bin/sh"), ("NO_COLOR", "1")])
         .stdin(Stdio::null())
         .output()

@@ -58,6 +58,7 @@ impl Drill {
             .args(["cluster", "drill", &format!("--listen=127.0.0.1:{port}")])
             .args(flags)
             .args(urls)
+            .env_remove("XDG_CONFIG_HOME")
             .env("HOME", dir.path())
             .stdin(Stdio::null())
             .stdout(fs::File::create(dir.path().join("out")).unwrap())
@@ -281,8 +282,13 @@ fn the_sample_installations_pass_the_drill_and_the_checks() {
         let url = format!("http://{}", server.address);
 
         for args in [["check-config", "--strict", "alertmanager.yml"], ["cluster", "doctor", &url]] {
-            let output =
-                Command::new(CARILLONCTL).args(args).current_dir(&dir).env("HOME", dir.path()).output().unwrap();
+            let output = Command::new(CARILLONCTL)
+                .args(args)
+                .current_dir(&dir)
+                .env_remove("XDG_CONFIG_HOME")
+                .env("HOME", dir.path())
+                .output()
+                .unwrap();
             assert!(output.status.success(), "{}: {output:?}", sample.name);
         }
 

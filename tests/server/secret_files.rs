@@ -46,7 +46,13 @@ fn an_unusable_key_is_named_everywhere_from_the_start() {
     let server = start_with_a_directory_as_key(dir.path());
     let ctl = |args: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_carillonctl"));
-        let output = command.args(args).current_dir(dir.path()).env("HOME", dir.path()).output().unwrap();
+        let output = command
+            .args(args)
+            .current_dir(dir.path())
+            .env_remove("XDG_CONFIG_HOME")
+            .env("HOME", dir.path())
+            .output()
+            .unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.success(), String::from_utf8(text).unwrap())
     };
