@@ -109,10 +109,10 @@ async fn the_fallback_hears_of_a_message_that_has_waited_a_minute_for_memory() {
         let mut alarms = world.hook_of("fallback", 0).requests().into_iter().flat_map(|request| request.alerts);
         alarms.find(|alarm| alarm.labels.get("alert") == Some("late"))
     };
-    world.at(69.0).await;
+    world.at(110.0).await;
     assert!(alarm().is_none());
 
-    world.at(90.0).await;
+    world.at(131.0).await;
     assert!(world.hook(0).requests().iter().all(|request| request.firing != ["late"]));
     let texts = format!("{:?}", alarm().unwrap().annotations);
     assert!(texts.contains("wait for memory"), "{texts}");

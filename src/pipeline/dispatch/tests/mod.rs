@@ -2,6 +2,7 @@
 
 mod convergence;
 mod delivery;
+mod fallback;
 mod fixtures;
 mod lifecycle;
 mod memory;

@@ -267,7 +267,8 @@ impl Setup {
         let mut receivers: Vec<Value> = others.chain([receiver("team", &self.hooks)]).collect();
         if self.has_fallback {
             let matchers = ["alertname=NotificationUndelivered"];
-            routes.push(json!({"receiver": "fallback", "matchers": matchers, "group_by": ["..."]}));
+            routes
+                .push(json!({"receiver": "fallback", "matchers": matchers, "group_by": ["..."], "group_wait": "45s"}));
             receivers.push(receiver("fallback", &[false]));
         }
         // The root route cannot have time intervals.

@@ -44,6 +44,8 @@ pub struct Alarm {
     /// How many of the alerts that this `NotificationUndelivered` reports have been garbage-collected, as counted in
     /// the current check.
     collected: usize,
+    /// How many undelivered alerts the current check has found that the description does not list, but stands for.
+    unlisted: usize,
     listed: Vec<Fingerprint>,
     /// The lowest severity among the undelivered alerts that the description lists, or `None` if none of them is in the
     /// store.
@@ -69,6 +71,7 @@ impl Alarm {
             has_unlisted: text::has_unlisted(&alert.annotations),
             is_needed: false,
             collected: 0,
+            unlisted: 0,
             only_on_disk: entry.source() == Source::Disk,
             lowest: listed.iter().filter_map(|alert| alerts.get(*alert)).map(|entry| level(&entry)).max(),
             listed,
@@ -112,6 +115,11 @@ impl Alarm {
             UndeliveredStatus::Over => !self.is_reported,
             UndeliveredStatus::Cleared => false,
         }
+    }
+
+    /// Notes that this `NotificationUndelivered` alert covers the undelivered `alert`.
+    pub fn note_covered(&mut self, alert: Fingerprint) {
+        self.unlisted += usize::from(!self.listed.contains(&alert));
     }
 
     /// Counts an undelivered alert that was garbage-collected, and returns whether there is room to remember it
@@ -160,6 +168,12 @@ impl Alarm {
         }
         if !cleared.is_empty() && !lists_none {
             return Some(post(&text::without(annotations, &cleared), lookup.now + ALARM_LIFETIME));
+        }
+        // Example: one group's request hangs while the others are refused, so it fails after the alarm was raised.
+        if !self.is_reported
+            && let Some(recounted) = text::with_higher_count(annotations, self.unlisted)
+        {
+            return Some(post(&recounted, lookup.now + ALARM_LIFETIME));
         }
 
         let is_due = self.only_on_disk || self.ends_at - lookup.now <= ALARM_LIFETIME - ALARM_REFRESH;

@@ -249,6 +249,7 @@ impl WatchParts<'_> {
             }
 
             if let Some(alarm) = alarms.iter_mut().find(|alarm| alarm.covers(failure, status, lookup.now)) {
+                alarm.note_covered(*alert);
                 *is_done = !alarm.is_needed_for(status);
                 if alarm.is_open && (*is_collected || in_store.is_none()) {
                     // Only some garbage-collected alerts are remembered, so they must not cause the replacement of an

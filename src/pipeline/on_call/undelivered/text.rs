@@ -42,13 +42,17 @@ pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
 pub fn annotations(watched: &Watched, alerts: &[&FailedFirstAttempt]) -> Labels {
     let mut lines: Vec<String> = alerts.iter().take(LISTED_MAX).map(|one| line(&one.entry.alert())).collect();
     if alerts.len() > LISTED_MAX {
-        lines.push(format!("and at least {} more", alerts.len() - LISTED_MAX));
+        lines.push(count_line(alerts.len() - LISTED_MAX));
     }
 
     let cause = one_line(alerts.first().map_or("", |first| &first.error), TEXT_CHARS_MAX);
     let summary = format!("{} could not be delivered to {}", title(alerts), watched.receiver);
     // Default templates sort annotations by name, so `cause` comes first and survives if the text is truncated.
     Labels::from_sorted(&[("cause", cause), (DESCRIPTION, lines.join("\n")), ("summary", summary)])
+}
+
+fn count_line(unlisted: usize) -> String {
+    format!("and at least {unlisted} more")
 }
 
 fn line(alert: &Alert) -> String {
@@ -85,6 +89,19 @@ pub fn listed(annotations: &Labels) -> impl Iterator<Item = Fingerprint> {
 /// undelivered alerts, which it does not list.
 pub fn has_unlisted(annotations: &Labels) -> bool {
     lines(annotations).any(|line| fingerprint_in(line).is_none())
+}
+
+/// Returns the `annotations` of a `NotificationUndelivered` alert with `unlisted` as the count of further alerts; `None`
+/// unless that raises the count. It is never lowered, because another node may know of more.
+pub fn with_higher_count(annotations: &Labels, unlisted: usize) -> Option<Labels> {
+    let (list, last) = annotations.get(DESCRIPTION)?.rsplit_once('\n')?;
+    let count: usize = last.strip_circumfix("and at least ", " more")?.parse().ok()?;
+    if unlisted <= count {
+        return None;
+    }
+
+    let description = format!("{list}\n{}", count_line(unlisted));
+    Some(Labels::from_pairs(annotations.iter().chain([(DESCRIPTION, &*description)])))
 }
 
 /// Returns the `annotations` of a `NotificationUndelivered` alert without the description's lines about `alerts`.
@@ -127,6 +144,17 @@ mod tests {
             assert!(!is_read_as_mixed([name, name]), "{name:?}");
             assert!(is_read_as_mixed([name, "Load"]), "{name:?}");
         }
+    }
+
+    #[test]
+    fn the_count_of_further_alerts_only_rises() {
+        let watched = Watched { receiver: "pager".into(), kind: "webhook".into() };
+        let alerts: Vec<_> = (0..15).map(|number| failure(number, "Disk")).collect();
+        let of_first = |count| annotations(&watched, &alerts.iter().take(count).collect::<Vec<_>>());
+
+        assert_eq!(with_higher_count(&of_first(12), 5), Some(of_first(15)));
+        assert_eq!(with_higher_count(&of_first(12), 2), None);
+        assert_eq!(with_higher_count(&of_first(10), 5), None);
     }
 
     proptest! {
