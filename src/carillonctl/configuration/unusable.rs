@@ -23,8 +23,8 @@ use crate::{
 const PARSED_KEYS: [&str; 6] = ["ca", "cert", "key", "server_name", "proxy_url", "endpoint"];
 
 /// Returns one error for each integration that the server would refuse, and one for such a `tracing` section. If only
-/// variables are to blame, it is a note of the kind [`Kind::VariableValue`] instead. `places` lists the keys of the main
-/// configuration file.
+/// variables are to blame, it is a note of the kind [`Kind::VariableValue`] instead. `places` lists the keys of the
+/// main configuration file.
 pub fn settings(loaded: &Loaded, templates: &Arc<Templates>, clock: &Clock, places: &[Place]) -> Vec<Note> {
     let mut notes =
         refusals(loaded, templates, clock, places).unwrap_or_else(|what| vec![Note { what, ..Note::default() }]);
@@ -176,7 +176,7 @@ mod tests {
             (format!("tls_config: {{cert: {DUMMY}, key: {OTHER_DUMMY}}}"), String::new()),
             (format!("tls_config: {{ca: &a {DUMMY}, cert_file: /absent, key: *a}}"), String::new()),
             ("proxy_url: 'Ref+Vault://$(CARGO_PKG_NAME)'".to_owned(), String::new()),
-            ("tls_config: {server_name: 'a $(CARGO_PKG_NAME)'}".to_owned(), String::new()),
+            (r#"tls_config: {server_name: "$(CARGO_PKG_NAME)\t"}"#.to_owned(), String::new()),
             (
                 format!(
                     "oauth2: {{client_id: i, client_secret: s, token_url: 'http://t', tls_config: {{ca: {DUMMY}}}}}"

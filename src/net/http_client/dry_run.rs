@@ -47,8 +47,8 @@ impl DryRun {
         DryRun { is_offline: true, ..DryRun::default() }
     }
 
-    /// Creates an offline dry run that also leaves out each certificate, key, server name and proxy whose text is one of
-    /// `dummies`.
+    /// Creates an offline dry run that also leaves out each certificate, key, server name and proxy whose text is one
+    /// of `dummies`.
     #[must_use]
     pub fn offline_without(dummies: HashSet<String>) -> Self {
         DryRun { dummies: Arc::new(dummies), ..DryRun::offline() }
