@@ -18,7 +18,8 @@ use super::{
 /// $XDG_CONFIG_HOME/amtool/config.yml, $HOME/.config/amtool/config.yml, $HOME/.config/prometheus/amtool.yml,
 /// amtool/config.yml in the first directory of $XDG_CONFIG_DIRS, /etc/amtool/config.yml and
 /// /etc/prometheus/amtool.yml. If several of them name a flag, the first file counts. The command line overrides all of
-/// them. The key alertmanager.urls takes the addresses of all nodes of a cluster, with spaces between them.
+/// them. The key alertmanager.urls takes the addresses of all nodes of a cluster, as a list, or with spaces or
+/// commas between them.
 #[allow(clippy::doc_markdown, reason = "a help text")]
 #[derive(Debug, Parser)]
 #[command(name = "carillonctl", disable_version_flag = true, subcommand_required = true, max_term_width = 100)]

@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, env, ffi::OsString, io, path::PathBuf};
 use crate::{
     base::files,
     go::yaml::{
-        Tree,
-        decode::{Context, Decode as _, Decoder},
+        NodeId, Tree,
+        decode::{Context, Decode, Decoder, Stop, View},
     },
 };
 
@@ -20,8 +20,8 @@ const XDG: &str = "amtool/config.yml";
 const LEGACY: (&str, &str) = ("comment_required", "require-comment");
 /// The flag, and the key, for the address of a server.
 pub const URL: &str = "alertmanager.url";
-/// The key for several addresses, which are one string with spaces, because amtool refuses a file with a list. It takes
-/// precedence over [`URL`] in the same file, which amtool still needs.
+/// The key for several addresses, which [`load`] returns with spaces between them. It takes precedence over [`URL`] in
+/// the same file, which amtool still needs.
 pub const URLS: &str = "alertmanager.urls";
 
 /// A settings file cannot be read or parsed.
@@ -64,7 +64,7 @@ pub fn load(paths: Vec<PathBuf>) -> Result<BTreeMap<String, String>, SettingsErr
         };
 
         let mut read = parse(&text).map_err(|why| SettingsError::Wrong { path, why })?;
-        let is_blank = read.get(URLS).is_some_and(|urls| urls.trim().is_empty());
+        let is_blank = read.get(URLS).is_some_and(|urls| urls.is_empty());
         if is_blank || all.contains_key(URL) {
             read.remove(URLS);
         }
@@ -76,15 +76,56 @@ pub fn load(paths: Vec<PathBuf>) -> Result<BTreeMap<String, String>, SettingsErr
     Ok(all)
 }
 
+/// The value of a setting.
+#[derive(Default)]
+struct Value {
+    /// The text, or the items of a list with spaces between them.
+    text: String,
+    /// The line of the list, if it is one.
+    list_line: Option<u32>,
+}
+
+impl Decode for Value {
+    fn decode(&mut self, decoder: &mut Decoder<'_>, id: NodeId) -> Result<bool, Stop> {
+        self.list_line = decoder.enter(id, |_, view, line| Ok(matches!(view, View::List(_)).then_some(line)))?;
+        if self.list_line.is_none() {
+            return self.text.decode(decoder, id);
+        }
+
+        let mut items: Vec<String> = Vec::new();
+        let is_decoded = items.decode(decoder, id)?;
+        self.text = items.join(" ");
+        Ok(is_decoded)
+    }
+}
+
+/// Puts spaces in place of the commas between `addresses`. A comma within one, as in a password, stays.
+fn with_spaces(addresses: &str) -> String {
+    let spaced = addresses.replace(",http://", " http://").replace(",https://", " https://");
+    let each = spaced.split_whitespace().map(|address| address.trim_matches(','));
+    Vec::from_iter(each.filter(|address| !address.is_empty())).join(" ")
+}
+
 fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let tree = Tree::parse(text).map_err(|error| error.to_string())?;
     let mut map = BTreeMap::new();
     let Some(root) = tree.root() else { return Ok(map) };
 
+    let mut values: BTreeMap<String, Value> = BTreeMap::new();
     let mut decoder = Decoder::new(&tree, Context::default());
-    map.decode(&mut decoder, root).map_err(|stop| stop.reason)?;
-    if !decoder.issues().is_empty() {
-        return Err(format!("yaml: unmarshal errors:\n  {}", decoder.issues().join("\n  ")));
+    values.decode(&mut decoder, root).map_err(|stop| stop.reason)?;
+    if let Some(message) = decoder.message() {
+        return Err(message);
+    }
+
+    for (name, Value { text, list_line }) in values {
+        if let Some(line) = list_line
+            && name != URLS
+        {
+            return Err(format!("line {line}: {name} takes one value, and only {URLS} takes a list"));
+        }
+        let text = if name == URLS { with_spaces(&text) } else { text };
+        map.insert(name, text);
     }
 
     if let Some(value) = map.remove(LEGACY.0) {
@@ -142,10 +183,25 @@ mod tests {
     }
 
     #[test]
+    fn several_addresses_may_be_a_list_or_have_commas_or_spaces() {
+        for value in [
+            "http://u:a,b@one https://two",
+            "http://u:a,b@one,https://two",
+            "http://u:a,b@one , https://two,",
+            "['http://u:a,b@one', 'https://two']",
+            "\r\n  - http://u:a,b@one\r\n  - https://two\r\n",
+        ] {
+            assert_eq!(parse(&format!("{URLS}: {value}")).unwrap()[URLS], "http://u:a,b@one https://two", "{value}");
+        }
+        assert_eq!(loaded(&["alertmanager.urls: []"]).get(URLS), None);
+    }
+
+    #[test]
     fn a_file_that_is_no_flat_map_is_an_error() {
         assert_eq!(parse("").unwrap().len(), 0);
         let error = parse("a: 1\nannotation: [a, b]\n").unwrap_err();
-        assert!(error.contains("line 2: cannot unmarshal !!seq into string"), "{error}");
+        assert_eq!(error, "line 2: annotation takes one value, and only alertmanager.urls takes a list");
+        assert!(parse("a: {b: c}").unwrap_err().contains("line 1: cannot unmarshal !!map into string"));
         assert!(parse("a: [").unwrap_err().starts_with("yaml: line 1"));
     }
 }
