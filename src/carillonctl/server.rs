@@ -166,8 +166,12 @@ impl Server {
     /// Returns this client with tight limits on time and response size. It is for optional requests that only serve a
     /// hint to the user, and must not keep them waiting.
     pub fn for_hints(self) -> Self {
-        let deadline = self.deadline.min(self.clock.monotonic() + HINT_TIME);
-        Server { deadline, answer_bytes_max: HINT_BYTES_MAX, ..self }
+        Server { answer_bytes_max: HINT_BYTES_MAX, ..self.within(HINT_TIME) }
+    }
+
+    /// Returns a client whose requests also end after `limit` from now.
+    pub fn within(&self, limit: Duration) -> Self {
+        Server { deadline: self.deadline.min(self.clock.monotonic() + limit), ..self.clone() }
     }
 
     /// Sets the deadline that all requests of this client share to `limit` from now. Long-running commands call this

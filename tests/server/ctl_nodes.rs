@@ -130,6 +130,17 @@ fn the_settings_name_all_nodes_for_any_command_and_doctor_asks_each() {
     assert!(text.contains(&format!("{down} does not answer")) && text.contains(&server.address), "{text}");
 }
 
+#[test]
+fn a_node_that_hangs_does_not_cost_the_doctor_its_timeout() {
+    let dir = dir_with(CONFIG);
+    let server = Server::start(dir.path(), &[]);
+    let (_port, hangs) = hanging();
+
+    let (has_succeeded, text) = ctl(dir.path(), &[&hangs, &server.address], "--timeout=1h cluster doctor");
+    assert!(!has_succeeded && text.contains(&format!("{hangs} does not answer")), "{text}");
+    assert!(!text.contains(&format!("{} does not answer", server.address)), "{text}");
+}
+
 /// Starts a mock that answers each request with `body`. Returns its address, and the logins that it has got.
 fn mock_with_logins(body: &'static str) -> (String, mpsc::Receiver<String>) {
     let (listener, address) = hanging();

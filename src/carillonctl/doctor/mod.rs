@@ -10,22 +10,26 @@ mod examine;
 mod next_steps;
 mod show;
 
-use std::{collections::BTreeMap, io::Write};
+use std::{collections::BTreeMap, io::Write, time::Duration};
 
 use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use self::answers::{ALERTMANAGER, CARILLON, Delivery, Member, Node, NodeResponse, Report, When};
+use self::answers::{ALERTMANAGER, CARILLON, Delivery, Failure, Member, Node, NodeResponse, Report, When};
 use super::{
     args::{DoctorArgs, Output},
     context::Context,
-    error::CtlError,
-    model::TestAttempt,
+    error::{CtlError, ServerError},
+    model::{Status, TestAttempt},
+    nodes,
     server::Server,
     terminal::Paint,
 };
 use crate::{base::clock::Clock, web::access};
+
+/// How long one of several nodes may take for a request after that for its status. It may have to ask its peers.
+const LATER_ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
 /// Queries all nodes, and prints their view of the cluster and the problems found.
 ///
@@ -38,7 +42,7 @@ pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> R
     }
 
     let servers = urls.iter().map(|url| Server::at(url, &context.globals)).collect::<Result<Vec<_>, _>>()?;
-    let asked = join_all(servers.iter().map(|server| ask(server, args.receiver.as_deref()))).await;
+    let asked = ask_all(&servers, args.receiver.as_deref(), context).await;
     let problems = examine::problems(&asked);
     let safeguards = next_steps::missing_safeguards(&asked, context);
 
@@ -49,11 +53,40 @@ pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> R
     if problems.is_empty() { Ok(()) } else { Err(CtlError::AlreadyPrinted) }
 }
 
-async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
+/// Asks all nodes at once. One that hangs is given up after a few seconds, unless no other has answered.
+async fn ask_all(servers: &[Server], receiver: Option<&str>, context: &Context) -> Vec<NodeResponse> {
+    // A refusal is an answer too, so it is a success here.
+    let requests = servers.iter().map(|server| async move {
+        match server.status().await {
+            Err(error @ ServerError::NoAnswer { .. }) => Err(error),
+            answer => Ok(answer.map(|status| status.value)),
+        }
+    });
+    let patience = nodes::patience(&context.globals);
+    let outcomes = nodes::collect(requests, patience, |_| false).await;
+
+    let limit = if servers.len() > 1 { LATER_ANSWER_LIMIT } else { context.globals.timeout };
+    let asks = servers.iter().zip(outcomes).map(|(server, outcome)| {
+        let status = match outcome {
+            Some(result) => result.and_then(|answer| answer).map_err(Failure::from),
+            None => Err(Failure::Other(format!("it was given up after {patience:?}. Name it alone to wait longer"))),
+        };
+        ask(server, status, receiver, limit)
+    });
+    join_all(asks).await
+}
+
+/// Asks a node that has told its `status` for the rest. `limit` applies to each request but the test notifications.
+async fn ask(
+    server: &Server,
+    status: Result<Status, Failure>,
+    receiver: Option<&str>,
+    limit: Duration,
+) -> NodeResponse {
     let url = server.shown().to_owned();
-    let mut answer = match server.status().await {
-        Ok(status) => Ok(node(&status.value, server.metrics().await.unwrap_or_default())),
-        Err(error) => Err(error.into()),
+    let mut answer = match status {
+        Ok(status) => Ok(node(&status, server.within(limit).metrics().await.unwrap_or_default())),
+        Err(failure) => Err(failure),
     };
 
     if let (Ok(node), Some(receiver)) = (&mut answer, receiver) {
@@ -64,7 +97,7 @@ async fn ask(server: &Server, receiver: Option<&str>) -> NodeResponse {
         && node.program == CARILLON
     {
         node.needs_no_login = !server.may_have_login();
-        node.reports = reports(server).await.unwrap_or_default();
+        node.reports = reports(&server.within(limit)).await.unwrap_or_default();
     }
     NodeResponse { url, answer }
 }
@@ -125,7 +158,7 @@ fn note_errors(attempts: Vec<TestAttempt>, deliveries: &mut BTreeMap<String, Del
     }
 }
 
-fn node(status: &super::model::Status, metrics: BTreeMap<String, String>) -> Node {
+fn node(status: &Status, metrics: BTreeMap<String, String>) -> Node {
     #[derive(Default, Deserialize)]
     #[serde(default)]
     struct Cluster {
