@@ -409,7 +409,7 @@ fn add_silence(server: &Server, duration: &str, comment: &str) -> String {
 
 #[test]
 fn a_silence_that_ends_soon_raises_one_alert() {
-    if !is_installed("jq") || !is_installed("curl") {
+    if !is_installed("jq") {
         return;
     }
     let hook = Hook::start();
@@ -438,6 +438,36 @@ fn a_restore_keeps_silences_and_swallows_no_new_firing() {
     let hook = Hook::start();
     let config = json!({
         "route": {"receiver": "team", "group_wait": "0s"},
+#[test]
+fn the_warning_of_an_ending_silence_takes_a_login_and_reaches_all_living_nodes() {
+    if !is_installed("jq") {
+        return;
+    }
+    let dirs = [(); 2].map(|()| dir_with("route: {receiver: r}\nreceivers: [{name: r}]"));
+    let dir = dirs[0].path();
+    let web = dir.join("web.yml");
+    fs::write(&web, format!("basic_auth_users: {{ana: '{}'}}", bcrypt::hash("secret", 4).unwrap())).unwrap();
+    fs::write(dir.join("login.yml"), "basic_auth: {username: ana, password: secret}").unwrap();
+    let flag = format!("--web.config.file={}", web.display());
+    let servers = dirs.each_ref().map(|dir| Server::start(dir.path(), &[&flag]));
+    let urls = servers.each_ref().map(|server| format!("http://{}", server.address));
+    let ctl = |url: &str, line: &str| {
+        run(dir, &format!("carillonctl --http.config.file=login.yml --alertmanager.url={url} {line}"))
+    };
+
+    let comment = "a \"b\", C:\\new\n\t$(ö) {x}";
+    ctl(&urls[0], &format!(r"silence add 'host=~db\d+' -a minh -d 30m -c '{comment}'"));
+    let down = free_ports(1)[0];
+    let script = format!("{ROOT}/deploy/monitoring/warn-of-ending-silences");
+    run(dir, &format!("bash {script} http://127.0.0.1:{down} {} --http.config.file=login.yml", urls.join(" ")));
+
+    for url in &urls {
+        let alerts: Value = serde_json::from_str(&ctl(url, "alert query -o json")).unwrap();
+        assert_eq!(alerts[0]["labels"]["matchers"], r"host=~db\d+", "{alerts}");
+        assert!(alerts[0]["annotations"]["summary"].as_str().unwrap().ends_with(comment), "{alerts}");
+    }
+}
+
         "receivers": [{"name": "team", "webhook_configs": [{"url": hook.url()}]}],
     });
     let dir = dir_with(&config.to_string());
