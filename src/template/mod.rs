@@ -11,6 +11,7 @@ mod additions;
 mod casing;
 mod chat;
 mod data;
+mod definitions;
 mod engine;
 mod functions;
 #[cfg(test)]
@@ -30,6 +31,7 @@ use parking_lot::Mutex;
 pub use additions::{own_functions, uses_new_alerts};
 pub use chat::{Markup, url_length};
 pub use data::{Data, DataSource, Rank};
+pub use definitions::Definition;
 pub(crate) use engine::builtins::html_escaped;
 
 use self::engine::{builtins, exec, html, limits, parse};

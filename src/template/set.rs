@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The files with the built-in templates: for plain texts, the mail body and chat messages.
-const SHIPPED: [(&str, &str); 3] = [
+pub(super) const SHIPPED: [(&str, &str); 3] = [
     ("default.tmpl", include_str!("default.tmpl")),
     ("email.tmpl", include_str!("email.tmpl")),
     ("chat.tmpl", include_str!("chat.tmpl")),
@@ -80,10 +80,8 @@ impl Set {
     }
 
     fn add_file(&mut self, path: &Path) -> Result<(), TemplateError> {
-        let bytes = files::read_config(path)
-            .map_err(|error| TemplateError::new(format!("open {}: {error}", path.display())))?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        self.add(&name, &encoding::any_text(&bytes))
+        let (name, text) = read(path)?;
+        self.add(&name, &text)
     }
 
     pub fn is_shipped(&self, name: &str) -> bool {
@@ -101,6 +99,14 @@ impl Set {
     fn get(&self, name: &str) -> Option<&Arc<Tree>> {
         self.trees.get(name)
     }
+}
+
+/// Returns the name that the body of the template file at `path` gets, and the file's text.
+pub(super) fn read(path: &Path) -> Result<(String, String), TemplateError> {
+    let bytes =
+        files::read_config(path).map_err(|error| TemplateError::new(format!("open {}: {error}", path.display())))?;
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    Ok((name, encoding::any_text(&bytes)))
 }
 
 /// Stores `tree` under `name`. As in Go, an empty body never replaces an existing definition.

@@ -186,6 +186,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
 
     found.retain(|note| !is_ignored(note, args));
     let (notes, warnings) = notes_and_warnings(found, &loaded, &places);
+    found.extend(template_check::redefinitions(&loaded.config, &places));
 
     let count = warnings.len();
     let failure = templates.as_ref().err().map(ToString::to_string);

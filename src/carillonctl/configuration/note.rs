@@ -61,6 +61,8 @@ pub enum Kind {
     Encoding,
     /// No error with `--strict`: a variable has a dummy value, or none, wherever a configuration is only checked.
     VariableValue,
+    /// No error with `--strict`: a later file may be meant to override an earlier one.
+    RedefinedTemplate,
 }
 
 impl Kind {
@@ -76,6 +78,7 @@ impl Kind {
                 | Kind::Payload
                 | Kind::Encoding
                 | Kind::VariableValue
+                | Kind::RedefinedTemplate
         )
     }
 

@@ -1,8 +1,9 @@
 //! Renders the notification of every integration for a sample alert, firing and resolved, so that `check-config` finds
-//! failing templates. Nothing is sent. Also finds template files in a wrong encoding.
+//! failing templates. Nothing is sent. Also finds template files in a wrong encoding, and those that disagree.
 
 use std::{
     collections::HashMap,
+    path::PathBuf,
     slice,
     sync::{Arc, LazyLock},
     time::Duration,
@@ -16,12 +17,13 @@ use crate::{
         Config, Route,
         places::{Place, lines_by_path},
     },
+    go::text::quote,
     integrations::{
         IntegrationConfig, Pacers,
         trial::{self, Trial},
     },
     net::http_client::DryRun,
-    template::Templates,
+    template::{Definition, Templates},
 };
 
 /// The time limit for the dry run of one integration, in case the integration blocks.
@@ -86,6 +88,40 @@ pub fn misread_files(config: &Config, places: &[Place]) -> Vec<Note> {
     notes
 }
 
+/// Returns one note for each template that a file defines differently than an earlier file.
+pub fn redefinitions(config: &Config, places: &[Place]) -> Vec<Note> {
+    let lines = LazyLock::new(|| lines_by_path(places));
+    let mut in_force: HashMap<Arc<str>, (PathBuf, Definition)> = HashMap::new();
+    let mut notes = Vec::new();
+    for (index, pattern) in config.templates.iter().enumerate() {
+        for file in Templates::files(slice::from_ref(pattern)) {
+            // Loading the templates reports a file that cannot be read.
+            for later in Definition::in_file(&file).unwrap_or_default() {
+                let known = in_force.get(&later.name);
+                if let Some((earlier_file, earlier)) = known.filter(|(_, earlier)| earlier.body != later.body) {
+                    let [first, second] = [(earlier_file, earlier), (&file, &later)]
+                        .map(|(file, definition)| format!("{}:{}", file.display(), definition.line.unwrap_or(1)));
+                    let winner = if later.is_empty { &first } else { &second };
+
+                    let path = format!("templates[{index}]");
+                    notes.push(Note {
+                        kind: Some(Kind::RedefinedTemplate),
+                        line: lines.get(&*path).copied(),
+                        path,
+                        what: format!("{first} and {second} define the template {} differently", quote(&later.name)),
+                        allowed: format!("all receivers get that of {winner}. If both are needed, rename one"),
+                    });
+                }
+
+                if known.is_none() || !later.is_empty {
+                    in_force.insert(Arc::clone(&later.name), (file.clone(), later));
+                }
+            }
+        }
+    }
+    notes
+}
+
 async fn fault(
     config: &IntegrationConfig,
     receiver: &str,
@@ -124,6 +160,26 @@ async fn fault(
 #[cfg(test)]
 mod tests {
     use crate::carillonctl::testing::ctl;
+
+    #[test]
+    fn two_files_that_define_one_name_differently_get_a_note() {
+        let check = |second: &str| {
+            let config = "route: {receiver: r}\nreceivers: [{name: r}]\ntemplates: ['*.tmpl']";
+            let first = r#"{{ define "title" }}{{ .Status }}{{ end }}{{ define "__subject" }}own{{ end }}"#;
+            ctl("check-config --strict -o json DIR/file", &[("file", config), ("a.tmpl", first), ("b.tmpl", second)])
+        };
+
+        let (text, passes) = check("\n{{ define `title` }}{{ .Receiver }}{{ end }}");
+        assert!(
+            passes && text.contains(r#"a.tmpl:1 and b.tmpl:2 define the template \"title\" differently"#),
+            "{text}"
+        );
+        assert!(text.contains("get that of b.tmpl:2"), "{text}");
+        assert!(check("{{ define `title` }}{{ end }}").0.contains("get that of a.tmpl:1"));
+
+        let (text, _) = check("{{define `title` -}} {{/* copied */}}{{.Status}}{{end}}");
+        assert!(text.contains(r#""notes":[]"#), "{text}");
+    }
 
     #[test]
     fn the_sample_has_the_labels_of_the_route() {

@@ -12,6 +12,8 @@ pub struct Tree {
     /// The name of the file that the template was parsed from, which may be empty. Error messages cite it.
     pub parse_name: Arc<str>,
     pub source: Arc<str>,
+    /// The line of the `define` or `block`. `None` for the body of a file or a string.
+    pub line: Option<usize>,
     pub root: Vec<Node>,
 }
 

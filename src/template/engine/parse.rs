@@ -158,14 +158,15 @@ impl Parser<'_> {
             }
         }
 
-        self.define(Arc::clone(&self.name), root)
+        self.define(Arc::clone(&self.name), None, root)
     }
 
-    fn define(&mut self, name: Arc<str>, root: Vec<Node>) -> Parsed<()> {
+    fn define(&mut self, name: Arc<str>, line: Option<usize>, root: Vec<Node>) -> Parsed<()> {
         let tree = Tree {
             name: Arc::clone(&name),
             parse_name: Arc::clone(&self.name),
             source: Arc::clone(&self.source),
+            line,
             root,
         };
 
@@ -203,7 +204,7 @@ impl Parser<'_> {
         self.expect(Kind::RightDelim, "define clause")?;
 
         let body = self.separate_body("define clause")?;
-        self.define(name, body)
+        self.define(name, Some(token.line), body)
     }
 
     fn template_name(&mut self, token: &Token, context: &str) -> Parsed<Arc<str>> {
@@ -347,7 +348,7 @@ impl Parser<'_> {
         let pipe = self.pipeline("block clause", Kind::RightDelim)?;
 
         let body = self.separate_body("block clause")?;
-        self.define(Arc::clone(&name), body)?;
+        self.define(Arc::clone(&name), Some(token.line), body)?;
         Ok(Node::Template { pos: token.pos, name, pipe: Some(pipe) })
     }
 
