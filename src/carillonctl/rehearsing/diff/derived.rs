@@ -10,16 +10,17 @@ use std::{
     rc::Rc,
 };
 
-use super::{
-    compare::Comparison,
-    expressions,
-    hours::intervals_of,
-    inhibitions::{GaveUp, Pair, Rule},
-    space::{AlertSet, AlertSpace, STEPS_MAX},
-};
+use super::{compare::Comparison, hours::intervals_of};
 use crate::{
     alert::Labels,
-    carillonctl::rehearsing::effects::notifies,
+    carillonctl::{
+        configuration::search::{
+            expressions,
+            inhibitions::{GaveUp, Pair, Rule},
+            space::{AlertSet, AlertSpace, STEPS_MAX},
+        },
+        rehearsing::effects::notifies,
+    },
     config::{Config, InhibitRule, Route},
 };
 

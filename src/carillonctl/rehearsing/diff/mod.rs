@@ -7,13 +7,10 @@
 mod compare;
 mod derived;
 mod explanations;
-mod expressions;
 mod fallbacks;
 mod hours;
-mod inhibitions;
 mod pagers;
 mod sides;
-mod space;
 #[cfg(test)]
 mod tests;
 
