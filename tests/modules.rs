@@ -72,19 +72,17 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration",
-        "note explain heartbeats pagers lint loading own_functions template_check payload_quotes unusable \
-         check_config config_show join migrate routes template",
+        "note explain heartbeats pagers lint search loading origins own_functions template_check payload_quotes \
+         unusable check_config config_show join migrate routes template",
     ),
-    ("carillonctl/configuration/join", "part"),
+    ("carillonctl/configuration/join", "findings part team candidates overlap routing templates"),
+    ("carillonctl/configuration/search", "space expressions inhibitions"),
     (
         "carillonctl/configuration/lint",
         "findings matchers bypassed contradiction earlier_routes fallback grouping missed_hours rules",
     ),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
-    (
-        "carillonctl/rehearsing/diff",
-        "space expressions explanations inhibitions hours pagers compare derived fallbacks sides",
-    ),
+    ("carillonctl/rehearsing/diff", "explanations hours pagers compare derived fallbacks sides"),
     ("carillonctl/rehearsing/test", "file timeline results junit narrow judge"),
     ("carillonctl/past", "period near_matches why timeline report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),

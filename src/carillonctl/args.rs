@@ -310,8 +310,9 @@ pub enum ConfigCommand {
     Routes(RoutesArgs),
     /// Print one configuration from a main file and a file for each team.
     ///
-    /// A team's file has one route, and may have receivers, inhibit_rules, time_intervals and templates. Variables and
-    /// relative paths stay as written. Check the result with check-config.
+    /// A team's file may have one route, receivers, inhibit_rules, time_intervals and templates. It is refused if it
+    /// can take, mute or rewrite another team's notifications. Variables and relative paths stay as written. Check the
+    /// result with check-config.
     #[allow(clippy::doc_markdown, reason = "a help text")]
     Join(JoinArgs),
 }

@@ -124,7 +124,7 @@ async fn perform(command: Command, context: &Context, out: &mut dyn Write) -> Re
         Command::Cluster(ClusterCommand::Drill(args)) => drill::run(&args, context, out).await,
         Command::Config(ConfigCommand::Show) => config_show::run(context, out).await,
         Command::Config(ConfigCommand::Routes(args)) => routes::run(&args, context, out).await,
-        Command::Config(ConfigCommand::Join(args)) => join::run(&args, out),
+        Command::Config(ConfigCommand::Join(args)) => join::run(&args, context, out),
         Command::Template(TemplateCommand::Render(args)) => template::run(&args, &context.clock, out),
         Command::Receiver(ReceiverCommand::Test(args)) => receiver::test(&args, context, out).await,
         Command::Diff(args) => diff::run(&args, context, out).await,

@@ -142,7 +142,7 @@ fn route(file: &file_route::Route, parent: &Inherited, index: Option<usize>) -> 
     })
 }
 
-fn inhibit_rule(file: &file_route::InhibitRule) -> Result<InhibitRule, Stop> {
+pub(super) fn inhibit_rule(file: &file_route::InhibitRule) -> Result<InhibitRule, Stop> {
     Ok(InhibitRule {
         name: file.name.clone(),
         source: matchers(&file.source_match, &file.source_match_re.0, &file.source_matchers)?,
@@ -151,7 +151,7 @@ fn inhibit_rule(file: &file_route::InhibitRule) -> Result<InhibitRule, Stop> {
     })
 }
 
-fn matchers(
+pub(super) fn matchers(
     equal: &BTreeMap<String, String>,
     patterns: &BTreeMap<String, Pattern>,
     list: &MatcherList,

@@ -46,7 +46,7 @@ pub fn lacks_variable(text: &str, environment: Environment) -> bool {
 pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = (&Place, &'static str)> {
     places.iter().filter_map(move |place| {
         let value = place.value.as_str();
-        if has_name_between(value, "${", '}') || value.strip_prefix('$').is_some_and(is_capital_name) {
+        if has_shell_variable(value) {
             Some((place, "this variable is not expanded: write $(NAME), with --config.expand-env"))
         } else if !is_expanding && has_name_between(value, "$(", ')') {
             Some((place, "this variable is expanded only with --config.expand-env"))
@@ -54,6 +54,16 @@ pub fn unexpanded(places: &[Place], is_expanding: bool) -> impl Iterator<Item = 
             None
         }
     })
+}
+
+/// Whether `value` has a variable that the server or a deployment tool may replace.
+#[must_use]
+pub fn has_variable(value: &str) -> bool {
+    value.contains('$') && (VARIABLE.is_match(value) || has_shell_variable(value))
+}
+
+fn has_shell_variable(value: &str) -> bool {
+    has_name_between(value, "${", '}') || value.strip_prefix('$').is_some_and(is_capital_name)
 }
 
 fn is_capital_name(name: &str) -> bool {

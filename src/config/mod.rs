@@ -23,6 +23,7 @@ mod inherit;
 mod invisible;
 #[cfg(test)]
 mod manual;
+pub mod matching;
 pub mod model;
 pub mod places;
 mod references;

@@ -378,6 +378,11 @@ fn the_files_of_teams_are_joined() {
             format!("carillonctl config routes test --config.file=alertmanager.yml severity=critical team={team}");
         assert_eq!(run(dir, &query).trim(), format!("on-call,{team}"));
     }
+
+    let joined = fs::read(dir.join("alertmanager.yml")).unwrap();
+    fs::write(dir.join("teams/ads.yml"), "route: {matchers: [severity=critical]}").unwrap();
+    assert!(!shell(dir, &block_with(TESTING, "config join")).output().unwrap().status.success());
+    assert_eq!(fs::read(dir.join("alertmanager.yml")).unwrap(), joined);
 }
 
 /// A configuration that groups each alert by itself, with the routes of the on-call guide that have this text.
@@ -434,11 +439,6 @@ fn a_silence_that_ends_soon_raises_one_alert() {
 }
 
 #[test]
-fn a_restore_keeps_silences_and_swallows_no_new_firing() {
-    let hook = Hook::start();
-    let config = json!({
-        "route": {"receiver": "team", "group_wait": "0s"},
-#[test]
 fn the_warning_of_an_ending_silence_takes_a_login_and_reaches_all_living_nodes() {
     if !is_installed("jq") {
         return;
@@ -468,6 +468,11 @@ fn the_warning_of_an_ending_silence_takes_a_login_and_reaches_all_living_nodes()
     }
 }
 
+#[test]
+fn a_restore_keeps_silences_and_swallows_no_new_firing() {
+    let hook = Hook::start();
+    let config = json!({
+        "route": {"receiver": "team", "group_wait": "0s"},
         "receivers": [{"name": "team", "webhook_configs": [{"url": hook.url()}]}],
     });
     let dir = dir_with(&config.to_string());

@@ -18,7 +18,7 @@ use super::{
     lint::{self, Cluster, unknown_ports},
     loading,
     note::{Kind, Note},
-    own_functions, payload_quotes, template_check, unusable,
+    origins, own_functions, payload_quotes, template_check, unusable,
 };
 use crate::{
     carillonctl::{
@@ -136,18 +136,25 @@ impl Checked {
 }
 
 async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checked {
-    let options = &context.load_options();
-    let clock = &context.clock;
     let checked = Checked { file: file.display().to_string(), ..Checked::default() };
     let text = match config::read(file) {
         Ok(text) => text,
         Err(error) => return checked.refused(error.to_string()),
     };
 
+    let mut checked = check_text(file, &text, checked, args, context).await;
+    let notes = checked.errors.iter_mut().chain(&mut checked.warnings).chain(&mut checked.notes);
+    origins::name_parts(&text, notes, context.mode);
+    checked
+}
+
+async fn check_text(file: &Path, text: &str, checked: Checked, args: &CheckConfigArgs, context: &Context) -> Checked {
+    let options = &context.load_options();
+    let clock = &context.clock;
     let dir = file.parent().unwrap_or(Path::new(""));
-    let (parsed, places) = config::parse_with_places(&text, dir, options, places::ALL);
+    let (parsed, places) = config::parse_with_places(text, dir, options, places::ALL);
     let ports = || unknown_ports(&places).filter(|note| options.environment.is_none() || !note.what.contains("$("));
-    let unread = loading::unread(&text, &places, context);
+    let unread = loading::unread(text, &places, context);
 
     let mut loaded = match parsed {
         Ok(loaded) => loaded,
@@ -179,6 +186,7 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
     found.extend(unmatched);
     found.extend(of_variables);
     found.extend(template_check::misread_files(&loaded.config, &places));
+    found.extend(template_check::redefinitions(&loaded.config, &places));
     if let Ok(templates) = &templates {
         found.extend(template_check::failing_templates(&loaded.config, templates, clock, &places).await);
         found.extend(payload_quotes::notes(&loaded.config, templates, clock, &places));
@@ -186,7 +194,6 @@ async fn check(file: &Path, args: &CheckConfigArgs, context: &Context) -> Checke
 
     found.retain(|note| !is_ignored(note, args));
     let (notes, warnings) = notes_and_warnings(found, &loaded, &places);
-    found.extend(template_check::redefinitions(&loaded.config, &places));
 
     let count = warnings.len();
     let failure = templates.as_ref().err().map(ToString::to_string);

@@ -3,7 +3,6 @@
 use std::{
     collections::HashMap,
     path::{Path, PathBuf},
-    slice,
     sync::Arc,
 };
 
@@ -87,12 +86,7 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
         let path = format!("templates[{index}]");
         let place = patterns.get(&*path);
         let is_relative = place.is_some_and(|place| !place.value.starts_with(['/', '$']));
-        let has_files = |pattern: &PathBuf| !Templates::files(slice::from_ref(pattern)).is_empty();
-
-        if !is_relative || !has_files(pattern) {
-            let moved = || context.globals.template_dirs.iter().filter_map(|dir| moved(pattern, dir));
-            *pattern = moved().find(has_files).or_else(|| moved().next()).unwrap_or_else(|| pattern.clone());
-        }
+        *pattern = in_checkout(pattern, is_relative, context);
 
         if !has_files(pattern) {
             let what = loaded.expansion.hide(&format!("{} matches no file", pattern.display()));
@@ -102,6 +96,21 @@ pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) 
         }
     }
     notes
+}
+
+/// Returns the template `pattern` as `--template.dir` redirects it, unless it `is_relative` and already matches a file.
+pub fn in_checkout(pattern: &Path, is_relative: bool, context: &Context) -> PathBuf {
+    let dirs = &context.globals.template_dirs;
+    if dirs.is_empty() || (is_relative && has_files(pattern)) {
+        return pattern.to_owned();
+    }
+
+    let moved = || dirs.iter().filter_map(|dir| moved(pattern, dir));
+    moved().find(|moved| has_files(moved)).or_else(|| moved().next()).unwrap_or_else(|| pattern.to_owned())
+}
+
+fn has_files(pattern: &Path) -> bool {
+    !Templates::files(&[pattern.to_owned()]).is_empty()
 }
 
 /// Redirects a template `pattern` to a local directory. `dir` is a value of `--template.dir`, `[FROM=]DIRECTORY`, and

@@ -2,17 +2,29 @@
 //!
 //! Each file is parsed by itself, so its anchors are its own. `part` finds what it adds, and the nodes are copied as
 //! they were written, without being decoded.
+//!
+//! Before that, `routing` and `templates` refuse files by which one team could take, mute or rewrite another team's
+//! notifications. The main file is not restricted.
 
+mod candidates;
+mod findings;
+mod overlap;
 mod part;
+mod routing;
+mod team;
+mod templates;
 #[cfg(test)]
 mod tests;
 
 use std::{collections::HashMap, fmt::Write as _, io::Write, path::Path};
 
-use self::part::{Part, ROUTE, ROUTES, Role, TEAM_KEYS};
-use super::note::Note;
+use self::{
+    findings::Findings,
+    part::{File, Part, ROUTE, ROUTES, Role, TEAM_KEYS},
+};
+use super::{note::Note, origins::HEADING};
 use crate::{
-    carillonctl::{args::JoinArgs, error::CtlError},
+    carillonctl::{args::JoinArgs, context::Context, error::CtlError, terminal},
     config::{self, documents},
     go::{
         text::quote,
@@ -23,12 +35,8 @@ use crate::{
     },
 };
 
-/// A file that has been read without errors.
-struct File<'p> {
-    path: &'p Path,
-    tree: Tree,
-    part: Part,
-}
+/// The number of notes that are printed. One cause, such as a missing `--template.dir`, gives a note for each team.
+const NOTES_MAX: usize = 50;
 
 /// The place where each name is first defined, by its kind and text.
 type Definitions<'p> = HashMap<(&'static str, String), (&'p Path, u32)>;
@@ -37,7 +45,7 @@ type Definitions<'p> = HashMap<(&'static str, String), (&'p Path, u32)>;
 ///
 /// # Errors
 /// A file cannot be read or joined. The error has a line for each fault in any file.
-pub fn run(args: &JoinArgs, out: &mut dyn Write) -> Result<(), CtlError> {
+pub fn run(args: &JoinArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     let main = args.main.iter().map(|path| (path, Role::Main));
     let teams = args.teams.iter().map(|path| (path, Role::Team));
 
@@ -54,7 +62,29 @@ pub fn run(args: &JoinArgs, out: &mut dyn Write) -> Result<(), CtlError> {
         return Err(CtlError::Text(errors.join("\n")));
     }
 
-    Ok(out.write_all(Joined::new(&files).text()?.as_bytes())?)
+    let text = Joined::new(&files).text()?;
+    let findings = keep_apart(&files, context);
+    for note in findings.notes.iter().take(NOTES_MAX) {
+        terminal::print_to_stderr(&format!("Note: {note}"));
+    }
+    if findings.notes.len() > NOTES_MAX {
+        terminal::print_to_stderr(&format!("Note: {} more could not be checked", findings.notes.len() - NOTES_MAX));
+    }
+    if !findings.errors.is_empty() {
+        return Err(CtlError::Text(findings.errors.join("\n")));
+    }
+
+    Ok(out.write_all(text.as_bytes())?)
+}
+
+/// Finds how the teams could disturb each other. The first of `files` is the main file.
+fn keep_apart(files: &[File<'_>], context: &Context) -> Findings {
+    let mut findings = Findings::default();
+    if let Some((main, teams)) = files.split_first() {
+        routing::check(main, teams, context.mode, &mut findings);
+        templates::check(main, teams, context, &mut findings);
+    }
+    findings
 }
 
 fn read<'p>(path: &'p Path, text: &str, role: Role, definitions: &mut Definitions<'p>) -> Result<File<'p>, Vec<Note>> {
@@ -102,7 +132,7 @@ impl<'f> Joined<'f> {
             (file, Copier::new(&file.tree, prefix))
         };
 
-        let text = "# Made by `carillonctl config join`. Change its parts, and not this file.\n".to_owned();
+        let text = format!("{HEADING}\n");
         Joined { files: files.iter().map(with_copier).collect(), text }
     }
 
@@ -136,7 +166,7 @@ impl<'f> Joined<'f> {
     }
 
     /// Adds the list `key` with the items of all files, unless no file has that list. A comment names each file, so
-    /// that a line which `check-config` names can be traced to its team.
+    /// that `origins` can trace a line to its team.
     fn add_list(&mut self, key: &str, indent: usize) -> Result<(), CtlError> {
         if self.files.iter().all(|(file, _)| !file.part.lists.contains_key(key)) {
             return Ok(());

@@ -1,7 +1,7 @@
 //! Reads one of the files that are joined, as far as joining needs it: its routes, its lists, and the names that it
 //! defines. No other value is checked, because it may be a variable that is expanded later.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, path::Path};
 
 use crate::{
     carillonctl::configuration::{explain::of_keys, note::Note},
@@ -21,6 +21,13 @@ pub const TEAM_KEYS: [&str; 6] =
 pub enum Role {
     Main,
     Team,
+}
+
+/// A file that has been read without errors.
+pub struct File<'p> {
+    pub path: &'p Path,
+    pub tree: Tree,
+    pub part: Part,
 }
 
 #[derive(Default)]
@@ -54,6 +61,13 @@ struct Reader<'t, 'e> {
     errors: &'e mut Vec<Note>,
 }
 
+impl File<'_> {
+    /// Returns the items that the file adds to the list `key`.
+    pub fn items(&self, key: &str) -> &[NodeId] {
+        self.part.lists.get(key).map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
 impl Part {
     /// Reads `tree`, and adds its errors to `errors`. If there are any, the result may be incomplete.
     pub fn read(tree: &Tree, role: Role, errors: &mut Vec<Note>) -> Self {
@@ -71,8 +85,10 @@ impl Part {
 impl Reader<'_, '_> {
     fn file(&mut self, role: Role) -> Result<(), Stop> {
         let entries = self.tree.root().map(|root| self.entries(root)).transpose()?.unwrap_or_default();
-        if !entries.iter().any(|entry| entry.name == ROUTE) {
-            self.errors.push(Note { line: Some(1), what: "the file has no route".to_owned(), ..Note::default() });
+        let lacks_route = role == Role::Main && entries.iter().all(|entry| entry.name != ROUTE);
+        if lacks_route || entries.is_empty() {
+            let what = if lacks_route { "the file has no route" } else { "the file has no keys" };
+            self.errors.push(Note { line: Some(1), what: what.to_owned(), ..Note::default() });
         }
 
         for entry in &entries {
@@ -177,7 +193,7 @@ fn repeated_keys(tree: &Tree) -> Vec<Note> {
     errors
 }
 
-fn key_text(tree: &Tree, key: NodeId) -> Option<&str> {
+pub fn key_text(tree: &Tree, key: NodeId) -> Option<&str> {
     match tree.kind(tree.behind_alias(key)) {
         Kind::Scalar { text, .. } => Some(text),
         _ => None,

@@ -1,3 +1,6 @@
+mod apart;
+mod random_teams;
+
 use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
 
 use super::*;
@@ -29,7 +32,7 @@ fn each_list_has_the_items_of_the_main_file_and_then_those_of_the_teams() {
                 inhibit_rules: [{equal: [dc]}]\n\
                 time_intervals: [{name: night}]\n\
                 mute_time_intervals:\n\
-                route: {receiver: web}\n";
+                route: {receiver: web, continue: true}\n";
 
     let expected = "\
 # Made by `carillonctl config join`. Change its parts, and not this file.
@@ -43,6 +46,7 @@ route:
     - a=1
   # a.yml
   - receiver: web
+    continue: true
   # b.yml
   - receiver: rest
 receivers:
@@ -70,7 +74,7 @@ templates:
 
 #[test]
 fn an_anchor_belongs_to_its_file_and_may_be_defined_after_the_route() {
-    let team = |name: &str| format!("receivers: [{{name: &x {name}}}]\nroute: {{receiver: *x}}");
+    let team = |name: &str| format!("receivers: [{{name: &x {name}}}]\nroute: {{receiver: *x, match: {{team: *x}}}}");
     let text = joined(MAIN, &[&team("db"), &team("web")]);
 
     let config = config::parse(&text, Path::new(""), &LoadOptions::default()).unwrap().config;
@@ -122,8 +126,12 @@ fn an_error_names_its_file_and_line_and_nothing_is_printed() {
         ("route: {}\n---\nreceivers: []", "a.yml:2: a second document begins here"),
         ("route: {}\ntemplates: a.tmpl", "a.yml:2: templates: this must be a list"),
         ("\nroute: [{}, {}]", "a.yml:2: route: this must be one route"),
-        ("receivers: []", "a.yml:1: the file has no route"),
-        ("", "a.yml:1: the file has no route"),
+        ("", "a.yml:1: the file has no keys"),
+        ("- route: {}", "a.yml:1: the file has no keys"),
+        ("route:\n  matchers: ['a=~(']", "a.yml:2: route: "),
+        ("route:\n  continue: perhaps", "a.yml:2: route: cannot unmarshal"),
+        ("route: {}\ninhibit_rules:\n- target_matcher: []", "a.yml:3: inhibit_rules: field target_matcher not found"),
+        ("inhibit_rules:\n- equal: [a]", "a.yml:2: inhibit_rules: a file without a route has no alerts"),
         ("route: {}\n<<: text", "a.yml:2: yaml: map merge requires"),
         ("route:\n  receiver: {{ .Name }}", "a.yml:2: a key must not be a list or a map"),
         ("route: {}\nreceivers: 'a", "a.yml:2: "),
@@ -131,6 +139,13 @@ fn an_error_names_its_file_and_line_and_nothing_is_printed() {
         let (text, is_joined) = join(MAIN, &[team]);
         assert!(!is_joined && text.starts_with(expected), "{team}: {text}");
     }
+}
+
+#[test]
+fn only_the_main_file_needs_a_route() {
+    let text = joined("route: {receiver: rest}", &["receivers: [{name: rest}]\ntime_intervals: []\ninhibit_rules:"]);
+    assert!(config::parse(&text, Path::new(""), &LoadOptions::default()).is_ok(), "{text}");
+    assert_eq!(join("receivers: []", &["route: {}"]).0, "main.yml:1: the file has no route");
 }
 
 #[test]
