@@ -353,7 +353,8 @@ impl Reloader {
         tracing::info!(component = "configuration", file, "Loading configuration file");
 
         let outcome = self.replace();
-        let summary = outcome.as_ref().err().map(|error| reload_summary::of(error, &self.planner.path));
+        let extra_file = self.planner.options.extra_file.as_deref();
+        let summary = outcome.as_ref().err().map(|error| reload_summary::of(error, &self.planner.path, extra_file));
         self.last_error.store(summary.map(Arc::new));
         if outcome.is_ok() {
             self.planner.apply_events(&self.current.load_full()).await;

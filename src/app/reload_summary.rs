@@ -16,11 +16,11 @@ use crate::{
 
 const FAULTS_SHOWN_MAX: usize = 5;
 
-/// Returns the summary of `error`, which a reload of the configuration file `main` has met.
-pub(super) fn of(error: &ReloadError, main: &Path) -> String {
+/// Returns the summary of `error`, which a reload of the configuration file `main` and its `extra` file has met.
+pub(super) fn of(error: &ReloadError, main: &Path, extra: Option<&Path>) -> String {
     match error {
         ReloadError::Config(error) => of_config(error, main),
-        ReloadError::Apply(error) => of_apply(error, main),
+        ReloadError::Apply(error) => of_apply(error, main, extra),
     }
 }
 
@@ -48,18 +48,26 @@ fn of_faults(faults: &[Fault], file: &Path) -> String {
     parts.join("; ")
 }
 
-fn of_apply(error: &ApplyError, main: &Path) -> String {
-    let at_key = |key: &str, kind: &str| located(main, places::line_of(&places_in(main), key), kind);
+fn of_apply(error: &ApplyError, main: &Path, extra: Option<&Path>) -> String {
+    let places = places_in(main);
+    let at_key = |key: &str, kind: &str| located(main, places::line_of(&places, key), kind);
 
     match error {
         ApplyError::Templates(error) => match error.place() {
             Some((name, line)) => located(Path::new(name), line.try_into().ok(), "invalid template"),
             None => at_key("templates", "templates that cannot be read"),
         },
-        ApplyError::Receiver { position, integration, index, .. } => at_key(
-            &format!("receivers[{position}].{integration}_configs[{index}]"),
-            &format!("unusable certificate, key or other setting of {integration}"),
-        ),
+        ApplyError::Receiver { position, integration, index, .. } => {
+            let key = format!("receivers[{position}].{integration}_configs[{index}]");
+            let kind = format!("unusable certificate, key or other setting of {integration}");
+            match extra {
+                // The integration is in the extra file, or comes from a YAML alias.
+                Some(extra) if places.iter().all(|place| !place.path.starts_with(&key)) => {
+                    format!("{} or {}: {kind}", main.display(), extra.display())
+                }
+                _ => at_key(&key, &kind),
+            }
+        }
         ApplyError::Tracing(_) => at_key("tracing", "unusable certificate, key or other setting of tracing"),
     }
 }

@@ -277,6 +277,7 @@ fn status_locates_the_error_of_a_failed_reload_and_quotes_nothing_from_the_files
         (MAIN, GOOD.replace("receiver: r", "receiver: s3cret"), "alertmanager.yml, line 1: undefined receiver"),
         (MAIN, http("tls_config: {ca_file: s3cret}"), "alertmanager.yml, line 6: unusable certificate"),
         (MAIN, format!("{GOOD}templates: [a.tmpl]"), "a.tmpl, line 2: invalid template"),
+        ("extra.yml", http("tls_config: {ca_file: s3cret}").replace("route: {receiver: r}", ""), "extra.yml: unusable"),
         ("extra.yml", "\nreceivers: [{name:s3cret}]".to_owned(), "extra.yml, line 2: unknown key"),
     ] {
         write(MAIN, GOOD);
