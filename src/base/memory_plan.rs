@@ -2,17 +2,18 @@
 //! quarter of the memory that the process may use. Pure.
 //!
 //! A test adds the shares up, and holds the sum under nine tenths of the limit. These pairs cannot be full together,
-//! so it counts only the larger of each:
+//! so it does not count both in full:
 //!
 //! | shares | why |
 //! |---|---|
-//! | `message_pool`, `small_messages` | small messages count against the pool. It grows only by what the alerts leave free |
+//! | `message_pool`, `small_messages` | small messages count against the pool, all but a quarter of it. It grows only by what the alerts leave free |
 //! | `serious_alerts`, `past_log_entries` | the first is used only when the budget is full, and the second has shrunk by then |
 //! | `peer_answer_alerts`, `peer_unwritten` | an answer waits in the queue of its stream |
 //! | the shadow's, those for messages | a shadow sends nothing |
 //!
 //! The sum has one stream to a peer at its limits, as when one node stalls. It leaves out `request_body`, which only
-//! refuses absurd requests: Prometheus posts a few hundred alerts at a time.
+//! refuses absurd requests: Prometheus posts a few hundred alerts at a time. Nor has it the buffers of the connections
+//! that small messages use, which `attempts` bounds.
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
@@ -61,9 +62,16 @@ impl MemoryPlan {
     }
 
     /// The messages in flight, while the alerts take `alerts_used` bytes.
-    #[must_use]
-    pub const fn message_pool(self, alerts_used: usize) -> usize {
+    const fn message_pool(self, alerts_used: usize) -> usize {
         (self.alerts / 8 * 3).saturating_add(self.alerts.saturating_sub(alerts_used))
+    }
+
+    /// What is left of the pool for large messages, while small ones take `small_bytes`. Small messages never give way,
+    /// so a quarter is kept from them. Otherwise a receiver that hangs would let others send only one at a time.
+    #[must_use]
+    pub fn large_messages(self, alerts_used: usize, small_bytes: usize) -> usize {
+        let pool = self.message_pool(alerts_used);
+        pool.saturating_sub(small_bytes).max(pool / 4)
     }
 
     /// The large messages of idle integrations, while the pool is full.
@@ -155,8 +163,8 @@ impl MemoryPlan {
 mod tests {
     use super::*;
 
-    /// A node of a cluster without alerts, apart from its mapped files, which the kernel can drop.
-    const PROGRAM: usize = 12 * MIB;
+    /// A node of a cluster without alerts, apart from its mapped files, which the kernel can drop. It takes 5 MiB.
+    const PROGRAM: usize = 8 * MIB;
     /// The decision logs that are being read for one answer of the history.
     const LOG_READING: usize = 16 * MIB;
     const IDLE_CONNECTION: usize = 25 * KIB;
@@ -169,7 +177,7 @@ mod tests {
             (plan.serious_alerts() + plan.past_log_entries(true)).max(plan.past_log_entries(false)),
             plan.tombstones(),
             plan.past_alerts(),
-            plan.message_pool(used).max(small_messages),
+            small_messages + plan.large_messages(used, small_messages),
             plan.message_reserve(),
             plan.building(),
             plan.idle_connections() * IDLE_CONNECTION,
@@ -199,6 +207,12 @@ mod tests {
         let pool = |used| MemoryPlan::within(256 * MIB).message_pool(used * MIB) / MIB;
         assert_eq!([72, 64, 32, 0].map(pool), [24, 24, 56, 88]);
         assert_eq!(MemoryPlan::UNLIMITED.message_pool(MIB), usize::MAX);
+    }
+
+    #[test]
+    fn small_messages_leave_a_quarter_of_the_pool_to_large_ones() {
+        let left = |small| MemoryPlan::within(256 * MIB).large_messages(64 * MIB, small * MIB) / MIB;
+        assert_eq!([0, 10, 48].map(left), [24, 14, 6]);
     }
 
     #[test]

@@ -26,6 +26,9 @@ use crate::{
 /// After a message of at least this many bytes, a node with many alerts returns its free memory to the system. The
 /// allocator would seldom reuse it for the next message.
 const PURGE_AFTER_BYTES: usize = 1 << 20;
+/// Measuring lowers no charge below this. A request also holds what is not measured, such as the buffers of its TLS
+/// connection, and a thousand short ones would otherwise outgrow the pool.
+const MEASURED_BYTES_MIN: usize = 128 << 10;
 
 /// An attempt that may run. Its `charge` has to be given back with [`MemoryGate::release`].
 pub(super) struct Admitted {
@@ -118,9 +121,10 @@ impl MemoryGate {
         let kind = grant.integration().kind;
 
         let enter_room = || self.room.enter(kind, *alert_bytes, self.alerts.memory_plan());
-        let charge = |bytes| {
+        let least = grant.bytes().min(MEASURED_BYTES_MIN);
+        let charge = |bytes: usize| {
             self.purge_after(grant);
-            self.memory.lock().resize(grant, bytes);
+            self.memory.lock().resize(grant, bytes.max(least));
             on_measured();
         };
         footprint::measure(attempt, enter_room, charge).await;
@@ -145,7 +149,7 @@ impl MemoryGate {
 
     fn limits(&self) -> Limits {
         let plan = self.alerts.memory_plan();
-        let pool = plan.message_pool(self.alerts.memory_used());
-        Limits { pool: pool.saturating_sub(self.small_bytes.load(Ordering::Relaxed)), reserve: plan.message_reserve() }
+        let pool = plan.large_messages(self.alerts.memory_used(), self.small_bytes.load(Ordering::Relaxed));
+        Limits { pool, reserve: plan.message_reserve() }
     }
 }
