@@ -44,7 +44,8 @@ class Judge(unittest.TestCase):
 
     def test_lost_resolved(self):
         self.o.record(50, [("a", 1)], L, False)
-        self.check([msg(2, "n0", ("a", 1, F))], expected=2, lost=1, lost_firing=0, wrong_at_end=1)
+        self.check([msg(2, "n0", ("a", 1, F))], expected=2, lost=1, lost_firing=0, wrong_at_end=1,
+                   wrong_at_end_not_lost=0)
 
     def test_resolved_of_unknown_is_not_expected(self):
         self.o.record(1, [("a", 1)], L, False)
@@ -67,7 +68,7 @@ class Judge(unittest.TestCase):
     def test_stale(self):
         self.o.record(50, [("a", 1)], L, False)
         self.check([msg(2, "n0", ("a", 1, F)), msg(52, "n0", ("a", 1, R)), msg(60, "n1", ("a", 1, F))],
-                   stale_firing=1, duplicates=1, spurious_notifications=0, wrong_at_end=1)
+                   stale_firing=1, duplicates=1, spurious_notifications=0, wrong_at_end=1, wrong_at_end_not_lost=1)
 
     def test_new_alert_in_group_is_no_duplicate(self):
         self.o.record(10, [("b", 1)], L, True)

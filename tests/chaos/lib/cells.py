@@ -14,7 +14,7 @@ HARMS = {
     "lost": ("lost",),
     "late": ("late",),
     "wrong-site": ("misrouted",),
-    "false": ("spurious_notifications", "stale_firing", "wrong_at_end", "silenced_notified"),
+    "false": ("spurious_notifications", "stale_firing", "wrong_at_end_not_lost", "silenced_notified"),
     "duplicate": ("duplicates",),
 }
 KNOWN_FILE = pathlib.Path(__file__).parent.parent / "known.toml"

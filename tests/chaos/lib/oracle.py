@@ -176,7 +176,10 @@ class Oracle:
         out["notified_after_end"] = sum(1 for f in self.facts if f["kind"] == "firing" and f["notified"] and (
             self.index.get(("resolved", f["key"], f["ep"])) or {"t": f["notified"]})["t"] < f["notified"])
         truth = {f["key"]: f["kind"] for f in self.facts if f["group"] not in mute_groups}
-        out["wrong_at_end"] = sum(1 for k, v in truth.items() if k in believed and believed[k] != v)
+        wrong = {k for k, v in truth.items() if k in believed and believed[k] != v}
+        out["wrong_at_end"] = len(wrong)
+        last_fact = {f["key"]: f for f in self.facts}
+        out["wrong_at_end_not_lost"] = sum(1 for k in wrong if last_fact[k]["notified"] is not None)
         audible = [f for f in self.facts if f["group"] not in mute_groups]
         d = [f["notified"] - f["t"] for f in audible if f["notified"] and f["kind"] == "firing"]
         dr = [f["notified"] - f["t"] for f in audible if f["notified"] and f["kind"] == "resolved"]
