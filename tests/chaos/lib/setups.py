@@ -1,5 +1,6 @@
 """The installations that the manual describes, and what an operator can do to one."""
 
+import collections
 import dataclasses
 import enum
 import pathlib
@@ -70,7 +71,7 @@ class Installation(Env):
         self.setup = setup
         self.sites = sorted(set(setup.sites))
         self.is_clustered = len(setup.sites) > 1
-        self.random = random.Random(seed)
+        self.posts_of_rule: collections.Counter[str] = collections.Counter()
         self.addresses_given = 0
         self.last_start = time.time()
 
@@ -137,7 +138,10 @@ class Installation(Env):
     def targets(self, labels: dict[str, str]) -> list[str]:
         names = [node.name for node in self.backends if self.site_of[node] == labels["site"]]
         if self.setup.posts is Posts.SPREAD:
-            self.random.shuffle(names)
+            # Each post has a draw of its own, so a node that is back a moment later does not shift all further posts.
+            rule = labels["rulegroup"]
+            self.posts_of_rule[rule] += 1
+            names.sort(key=lambda name: random.Random(f"{self.seed} {rule} {self.posts_of_rule[rule]} {name}").random())
         return names if self.setup.posts is Posts.TO_ALL else names[:1]
 
     def start_members(self) -> None:
