@@ -1,9 +1,14 @@
 """The table of setups and events: each cell's harms, and whether they are known, or worse than another program's."""
 
 import collections
+import json
 import pathlib
 import tomllib
 from typing import Any
+
+from . import told
+from .oracle import Oracle
+from .setups import GROUP_INTERVAL_S, GROUP_WAIT_S
 
 Harms = dict[str, int]
 Table = dict[str, Harms]
@@ -11,13 +16,26 @@ Table = dict[str, Harms]
 
 # Each harm, the worst first, with the oracle's counts that it sums.
 HARMS = {
+    "untold": ("untold",),
     "lost": ("lost",),
     "late": ("late",),
     "wrong-site": ("misrouted",),
     "false": ("spurious_notifications", "stale_firing", "wrong_at_end_not_lost", "silenced_notified"),
     "duplicate": ("duplicates",),
+    "needless-alarm": ("needless_alarms",),
 }
+INEXCUSABLE = {"untold"}
 KNOWN_FILE = pathlib.Path(__file__).parent.parent / "known.toml"
+
+
+def judge(notifications: dict[str, Any], fallback_log: list[told.Request]) -> dict[str, Any]:
+    oracle = Oracle.load(notifications)
+    result = oracle.judge(notifications["log"])
+    return result | told.judge(oracle.facts, fallback_log, told.Timers(GROUP_WAIT_S, GROUP_INTERVAL_S))
+
+
+def judge_run(folder: str) -> dict[str, Any]:
+    return judge(*(json.loads(pathlib.Path(folder, name).read_text()) for name in ("notifications.json", "fallback.json")))
 
 
 def harms_of(result: dict[str, Any]) -> Harms:
@@ -29,8 +47,16 @@ def text(harms: Harms) -> str:
     return ", ".join(f"{harms[harm]} {harm}" for harm in HARMS if harm in harms) or "ok"
 
 
-def bounds() -> Table:
-    return {cell: entry["most"] for cell, entry in tomllib.loads(KNOWN_FILE.read_text()).items()}
+def bounds(known: str) -> Table:
+    """The most of each harm that the text of known.toml allows."""
+    return {cell: excusable(cell, entry["most"]) for cell, entry in tomllib.loads(known).items()}
+
+
+def excusable(cell: str, harms: Harms) -> Harms:
+    for harm in harms:
+        if harm not in HARMS or harm in INEXCUSABLE:
+            raise ValueError(f"{KNOWN_FILE.name}: {cell}: `{harm}` cannot be excused")
+    return harms
 
 
 def markdown(table: Table, setups: list[str], events: list[str]) -> str:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import harness
 
 from .node import Node
-from .setups import CONFIG, GROUP_INTERVAL_S, POST_INTERVAL_S, SETUPS, Installation
+from .setups import GROUP_INTERVAL_S, POST_INTERVAL_S, SETUPS, Installation, config
 
 FIRE, END = True, False
 # The second since the event, the group, its alerts, and what they do. The sender repeats its posts just before the
@@ -155,7 +155,7 @@ DURING_LOAD: dict[str, Event] = {
     "node-dies": kill_first,
     "node-added": add_node,
     "rollout": rollout(lambda *_: None),
-    "new-config": rollout(lambda _, node: node.write_config(CONFIG % "3h")),
+    "new-config": rollout(lambda _, node: node.write_config(config(repeat_interval="3h"))),
     "new-key": rollout(lambda setup, node: setup.write_key(node, "second-key")),
     "upgrade": rollout(upgrade),
     "wrong-key": revoke_key,

@@ -3,15 +3,18 @@
 import collections
 import dataclasses
 import enum
+import json
 import pathlib
 import random
 import subprocess
 import threading
 import time
+from typing import Any
 
 from . import net
 from .env import Env
 from .node import Node
+from .sink import Sink
 
 GROUP_WAIT_S = 5
 # It exceeds the wait of the last of three Alertmanagers, as the default does.
@@ -19,22 +22,35 @@ GROUP_INTERVAL_S = 40
 POST_INTERVAL_S = 30
 DNS_LAG_S = 30
 
-CONFIG = f"""\
-route:
-  receiver: hook
-  group_by: [site, group]
-  group_wait: {GROUP_WAIT_S}s
-  group_interval: {GROUP_INTERVAL_S}s
-  repeat_interval: %s
-receivers:
-- name: hook
-  webhook_configs:
-  - url_file: url
-"""
+FALLBACK_PORT = 9001
+# The first route of config/fallback.yml.
+FALLBACK_ROUTE = {
+    "matchers": ['alertname="NotificationUndelivered"', 'receiver="pager"'],
+    "receiver": "fallback",
+    "group_by": ["..."],
+    "group_wait": "45s",
+}
 # The login is alice:secret.
 WEB_CONFIG = "basic_auth_users: {alice: '$2b$04$5sUQX0iP1RPwxF6DcGJhMeTkci0OlPMUAf.Z8gaYR/DsFzoXCbbAu'}\n"
 LOGIN = {"Authorization": "Basic YWxpY2U6c2VjcmV0"}
 CLUSTER_SECRET = "q2sVnE0b8mJx5cW7tYhK3uLzR9dAfG1pN6oXiT4eBvM=\n"
+
+
+def config(repeat_interval: str = "4h") -> str:
+    route = {
+        "receiver": "pager",
+        "group_by": ["site", "group"],
+        "group_wait": f"{GROUP_WAIT_S}s",
+        "group_interval": f"{GROUP_INTERVAL_S}s",
+        "repeat_interval": repeat_interval,
+        "routes": [FALLBACK_ROUTE],
+    }
+    fallback = {"url": f"http://{net.HUB_IP}:{FALLBACK_PORT}/", "send_resolved": False}
+    receivers = [
+        {"name": "pager", "webhook_configs": [{"url_file": "url"}]},
+        {"name": "fallback", "webhook_configs": [fallback]},
+    ]
+    return json.dumps({"route": route, "receivers": receivers}, indent=2)
 
 
 class Posts(enum.Enum):
@@ -78,6 +94,8 @@ class Installation(Env):
         count = len(setup.sites)
         timers = {"gw": f"{GROUP_WAIT_S}s", "gi": f"{GROUP_INTERVAL_S}s", "interval": POST_INTERVAL_S}
         self.build(n=count + 1, fixed_names=True, **timers)
+        self.fallback = Sink(net.HUB_IP, FALLBACK_PORT)
+        self.fallback.node_of_ip = self.sink.node_of_ip
         self.members: list[Node] = self.nodes[:count]
         self.spare: Node = self.nodes[count]
         self.site_of = dict(zip(self.nodes, (*setup.sites, setup.sites[0]), strict=True))
@@ -96,9 +114,13 @@ class Installation(Env):
         """The node whose turn it is, and which gets all posts from a balancer that keeps its connection."""
         return self.members[0]
 
+    def finish(self) -> dict[str, Any]:
+        pathlib.Path(self.dir, "fallback.json").write_text(json.dumps(self.fallback.snapshot()))
+        return super().finish()
+
     def install(self, node: Node) -> None:
         node.conf_path = f"{node.dir}/config.yml"
-        node.write_config(CONFIG % "4h")
+        node.write_config(config())
         self.write_key(node, "first-key")
         pathlib.Path(node.dir, "web.yml").write_text(WEB_CONFIG)
         pathlib.Path(node.dir, "cluster-secret").write_text(CLUSTER_SECRET)
