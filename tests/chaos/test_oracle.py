@@ -1,7 +1,7 @@
 """The oracle itself, on made-up records: python3 -B test_oracle.py"""
 import unittest
 
-from lib.oracle import Oracle
+from lib.oracle import SECOND_TEAM, Oracle
 
 L = {"a": {"group": "g"}, "b": {"group": "g"}, "s": {"group": "muted"}}
 
@@ -103,6 +103,15 @@ class Judge(unittest.TestCase):
         page["msg"]["alerts"][0]["labels"]["site"] = "east"
         self.check([dict(page, path="/east/key")], misrouted=0, lost=0)
         self.check([dict(page, path="/west/key")], misrouted=1, lost=1)
+
+    def test_a_moved_alert_is_news_to_the_second_team_and_keeps_no_incident_open(self):
+        self.o.record(0, [("b", 1)], L, True)
+        self.o.move(10, "b", 1)
+        self.o.record(20, [("a", 1)], L, False)
+        first, second, end = msg(2, "n0", ("a", 1, F), ("b", 1, F)), msg(12, "n0", ("b", 1, F)), msg(22, "n0", ("a", 1, R))
+        self.check([first, second, end], lost=1, duplicates=1)
+        second["msg"]["receiver"] = SECOND_TEAM
+        self.check([first, second, end], lost=0, duplicates=0, spurious_notifications=0)
 
     def test_silenced(self):
         self.o.silence("muted", 5)

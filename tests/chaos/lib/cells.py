@@ -6,7 +6,7 @@ import pathlib
 import tomllib
 from typing import Any
 
-from . import told
+from . import incidents, told
 from .oracle import Oracle
 from .setups import GROUP_INTERVAL_S, GROUP_WAIT_S
 
@@ -17,6 +17,7 @@ Table = dict[str, Harms]
 # Each harm, the worst first, with the oracle's counts that it sums.
 HARMS = {
     "untold": ("untold",),
+    "missed-call": ("missed_calls",),
     "lost": ("lost",),
     "late": ("late",),
     "wrong-site": ("misrouted",),
@@ -24,13 +25,14 @@ HARMS = {
     "duplicate": ("duplicates",),
     "needless-alarm": ("needless_alarms",),
 }
-INEXCUSABLE = {"untold"}
+INEXCUSABLE = {"untold", "missed-call"}
 KNOWN_FILE = pathlib.Path(__file__).parent.parent / "known.toml"
 
 
 def judge(notifications: dict[str, Any], fallback_log: list[told.Request]) -> dict[str, Any]:
     oracle = Oracle.load(notifications)
     result = oracle.judge(notifications["log"])
+    result["missed_calls"] = len(incidents.missed_calls(oracle.facts, notifications["log"], GROUP_INTERVAL_S))
     return result | told.judge(oracle.facts, fallback_log, told.Timers(GROUP_WAIT_S, GROUP_INTERVAL_S))
 
 

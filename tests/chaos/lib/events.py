@@ -7,7 +7,14 @@ from collections.abc import Callable
 import harness
 
 from .node import Node
-from .setups import GROUP_INTERVAL_S, POST_INTERVAL_S, SETUPS, Installation, config
+from .setups import (
+    GROUP_INTERVAL_S,
+    GROUP_WAIT_S,
+    POST_INTERVAL_S,
+    SETUPS,
+    Installation,
+    config,
+)
 
 FIRE, END = True, False
 # The second since the event, the group, its alerts, and what they do. The sender repeats its posts just before the
@@ -32,10 +39,18 @@ LOAD = [
     (75, "rack", range(10), END),
     (80, "second", range(3), END),
 ]
+# The new route takes the second alert of `split` away, so the end of the first must close the incident. The third
+# begins more than a flush later, but within two minutes of each node's start.
+NEW_ROUTE_LOAD = [
+    (-20, "split", range(2), FIRE),
+    (40, "split", range(1), END),
+    (100, "split", range(2, 3), FIRE),
+]
 # A node may hold a "resolved" for this long after its start, and a first page may take this long.
 WAIT_S = 120
 MIN_READY_S = 10
 
+Change = tuple[int, str, range, bool]
 Event = Callable[[Installation], None]
 
 
@@ -53,7 +68,8 @@ def play(setup: Installation, event: str, previous: str) -> None:
     begins_at = setup.sender.next_post + 1
     if begins_at + LOAD[0][0] < time.time():
         begins_at += POST_INTERVAL_S
-    load = threading.Thread(target=post_load, args=(setup, begins_at), daemon=True)
+    changes = sorted(LOAD + NEW_ROUTE_LOAD, key=lambda change: change[0]) if event == "new-route" else LOAD
+    load = threading.Thread(target=post_load, args=(setup, changes, begins_at), daemon=True)
     load.start()
 
     setup.sleep(begins_at - time.time())
@@ -61,12 +77,12 @@ def play(setup: Installation, event: str, previous: str) -> None:
     DURING_LOAD[event](setup)
 
     load.join()
-    ends_at = max(setup.last_start + WAIT_S + GROUP_INTERVAL_S + 10, time.time() + WAIT_S)
+    ends_at = max(setup.last_start + WAIT_S + GROUP_INTERVAL_S + 10, time.time() + GROUP_WAIT_S + WAIT_S)
     setup.sleep(ends_at - time.time())
 
 
-def post_load(setup: Installation, begins_at: float) -> None:
-    for second, group, members, firing in LOAD:
+def post_load(setup: Installation, changes: list[Change], begins_at: float) -> None:
+    for second, group, members, firing in changes:
         setup.sleep(begins_at + second - time.time())
         setup.change(group, members, firing)
 
@@ -123,6 +139,12 @@ def rollout(update: Callable[[Installation, Node], None]) -> Event:
     return event
 
 
+def change_route(setup: Installation) -> None:
+    for site in setup.sites:
+        setup.oracle.move(time.time(), f"{site}-split-1", 1)
+    rollout(lambda _, node: node.write_config(config(moved='instance=~".*-split-1"')))(setup)
+
+
 def upgrade(setup: Installation, node: Node) -> None:
     node.binary = setup.bin
 
@@ -156,6 +178,7 @@ DURING_LOAD: dict[str, Event] = {
     "node-added": add_node,
     "rollout": rollout(lambda *_: None),
     "new-config": rollout(lambda _, node: node.write_config(config(repeat_interval="3h"))),
+    "new-route": change_route,
     "new-key": rollout(lambda setup, node: setup.write_key(node, "second-key")),
     "upgrade": rollout(upgrade),
     "wrong-key": revoke_key,

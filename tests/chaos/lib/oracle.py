@@ -17,12 +17,18 @@ The repeat interval is far longer than any run, so no repeat is ever due.
 import collections
 
 LATE = 120.0                            # seconds from an alert's first post to its first page
+SECOND_TEAM = "second-team"             # the receiver to which an alert can move
 
 
 def is_misrouted(r):
     """The URL of a site's receiver begins with the value of its alerts' label `site`."""
     sites = {a["labels"]["site"] for a in r["msg"].get("alerts", []) if "site" in a["labels"]}
     return any(not r["path"].startswith("/%s/" % site) for site in sites)
+
+
+def receiver_prefix(r):
+    """What the second team is told are facts of their own, whose keys and groups have this prefix."""
+    return SECOND_TEAM + "/" if r["msg"].get("receiver") == SECOND_TEAM else ""
 
 
 class Oracle:
@@ -40,6 +46,13 @@ class Oracle:
             self.facts.append(f)
             self.index[(f["kind"], key, ep)] = f
 
+    def move(self, now, key, ep):
+        """A new route gives this firing alert to the second team, which must be notified. It leaves its old group."""
+        old = self.index[("firing", key, ep)]
+        old["moved"] = now
+        prefix = SECOND_TEAM + "/"
+        self.record(now, [(prefix + key, ep)], {prefix + key: {"group": prefix + old["group"]}}, True)
+
     @classmethod
     def load(cls, saved):
         o = cls()
@@ -52,10 +65,10 @@ class Oracle:
         self.silenced.append((group, since))
 
     def has_open_firing(self, groups, t):
-        """Whether an alert of these groups was notified as firing, and still fires at `t`."""
+        """Whether an alert of these groups was notified as firing, and still fires there at `t`."""
         def has_ended(f):
             end = self.index.get(("resolved", f["key"], f["ep"]))
-            return end is not None and end["t"] <= t + 0.25
+            return (end is not None and end["t"] <= t + 0.25) or ("moved" in f and f["moved"] <= t)
         return any(f["kind"] == "firing" and f["group"] in groups and f["notified"] is not None and not has_ended(f)
                    for f in self.facts)
 
@@ -84,8 +97,8 @@ class Oracle:
             groups = set()
             content = []
             for a in r["msg"].get("alerts", []):
-                key = a["labels"].get("instance")
-                group = a["labels"].get("group")
+                key = receiver_prefix(r) + a["labels"].get("instance", "")
+                group = receiver_prefix(r) + a["labels"].get("group", "")
                 groups.add(group)
                 try:
                     ep = int(a.get("annotations", {}).get("episode", "0"))

@@ -14,6 +14,7 @@ from typing import Any
 from . import net
 from .env import Env
 from .node import Node
+from .oracle import SECOND_TEAM
 from .sink import Sink
 
 GROUP_WAIT_S = 5
@@ -36,7 +37,8 @@ LOGIN = {"Authorization": "Basic YWxpY2U6c2VjcmV0"}
 CLUSTER_SECRET = "q2sVnE0b8mJx5cW7tYhK3uLzR9dAfG1pN6oXiT4eBvM=\n"
 
 
-def config(repeat_interval: str = "4h") -> str:
+def config(repeat_interval: str = "4h", moved: str | None = None) -> str:
+    """`moved` is a matcher for the alerts that go to the second team."""
     route = {
         "receiver": "pager",
         "group_by": ["site", "group"],
@@ -50,6 +52,9 @@ def config(repeat_interval: str = "4h") -> str:
         {"name": "pager", "webhook_configs": [{"url_file": "url"}]},
         {"name": "fallback", "webhook_configs": [fallback]},
     ]
+    if moved:
+        route["routes"].append({"matchers": [moved], "receiver": SECOND_TEAM})
+        receivers.append({"name": SECOND_TEAM, "webhook_configs": [{"url_file": "url"}]})
     return json.dumps({"route": route, "receivers": receivers}, indent=2)
 
 
