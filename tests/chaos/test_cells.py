@@ -21,15 +21,29 @@ class Cells(unittest.TestCase):
         self.assertEqual(cells.text(found), "1 wrong-site, 3 false")
 
     def test_a_cell_is_worse_if_it_has_more_of_any_harm(self):
-        other = {"a": {"duplicate": 2}, "b": {"duplicate": 2}, "c": {"lost": 9}}
-        table = {"a": {"duplicate": 2}, "b": {"duplicate": 3}, "c": {"false": 1}, "unlisted": {"late": 1}, "clean": {}}
-        self.assertEqual(cells.worse(table, other), ["b", "c", "unlisted"])
+        previous = {"a": {"duplicate": 2}, "b": {"duplicate": 2}, "c": {"lost": 9}, "clean": {}}
+        ours = {"a": {"duplicate": 2}, "b": {"duplicate": 3}, "c": {"false": 1}, "clean": {}}
+        self.assertEqual(cells.worse(ours, previous, {}), {"b": {"duplicate"}, "c": {"false"}})
 
-    def test_no_bound_excuses_that_nobody_was_told(self):
+    def test_a_cell_fails_if_it_is_worse_twice_in_one_harm(self):
+        first = {"a": {"lost", "false"}, "b": {"lost"}, "c": {"lost"}}
+        self.assertEqual(cells.worse_twice(first, {"a": {"lost"}, "b": {"false"}}), ["a"])
+
+    def test_a_price_excuses_that_much_more_and_needs_an_issue(self):
+        prices = cells.prices("a.price = { issue = 7, more = { duplicate = 1 } }")
+        previous = {"a": {"duplicate": 2}}
+        self.assertEqual(cells.worse({"a": {"duplicate": 3}}, previous, prices), {})
+        self.assertEqual(cells.worse({"a": {"duplicate": 4, "lost": 1}}, previous, prices), {"a": {"duplicate", "lost"}})
+        with self.assertRaisesRegex(ValueError, "needs the `issue`"):
+            cells.prices("a.price = { more = { duplicate = 1 } }")
+
+    def test_no_bound_or_price_excuses_that_nobody_was_told(self):
         self.assertEqual(cells.bounds("a.most = { lost = 1 }"), {"a": {"lost": 1}})
         for harm in (*cells.INEXCUSABLE, "misspelt"):
             with self.assertRaisesRegex(ValueError, f"`{harm}` cannot be excused"):
                 cells.bounds(f"a.most = {{ {harm} = 1 }}")
+            with self.assertRaisesRegex(ValueError, f"`{harm}` cannot be excused"):
+                cells.prices(f"a.price = {{ issue = 7, more = {{ {harm} = 1 }} }}")
 
     def test_the_fallback_has_the_shipped_route(self):
         shipped = yaml.safe_load((pathlib.Path(__file__).resolve().parents[2] / "config/fallback.yml").read_text())
@@ -39,7 +53,7 @@ class Cells(unittest.TestCase):
         for cell, entry in tomllib.loads(cells.KNOWN_FILE.read_text()).items():
             setup, event = cell.split("/")
             self.assertTrue(setup in SETUPS and event in events.EVENTS and events.makes_sense(setup, event), cell)
-            self.assertEqual(set(entry), {"most", "why", "alertmanager"}, cell)
+            self.assertEqual(set(entry) - {"price"}, {"most", "why", "alertmanager"}, cell)
             self.assertLessEqual(set(entry["most"]), set(cells.HARMS), cell)
 
 

@@ -1,4 +1,4 @@
-"""The table of setups and events: each cell's harms, and whether they are known, or worse than another program's."""
+"""The table of setups and events: each cell's harms, and whether they are known, or worse than the previous release's."""
 
 import collections
 import json
@@ -36,8 +36,8 @@ def judge(notifications: dict[str, Any], fallback_log: list[told.Request]) -> di
     return result | told.judge(oracle.facts, fallback_log, told.Timers(GROUP_WAIT_S, GROUP_INTERVAL_S))
 
 
-def judge_run(folder: str) -> dict[str, Any]:
-    return judge(*(json.loads(pathlib.Path(folder, name).read_text()) for name in ("notifications.json", "fallback.json")))
+def judge_run(folder: pathlib.Path) -> dict[str, Any]:
+    return judge(*(json.loads((folder / name).read_text()) for name in ("notifications.json", "fallback.json")))
 
 
 def harms_of(result: dict[str, Any]) -> Harms:
@@ -52,6 +52,15 @@ def text(harms: Harms) -> str:
 def bounds(known: str) -> Table:
     """The most of each harm that the text of known.toml allows."""
     return {cell: excusable(cell, entry["most"]) for cell, entry in tomllib.loads(known).items()}
+
+
+def prices(known: str) -> Table:
+    """By how much the text of known.toml lets a cell be worse than in the previous release."""
+    priced = {cell: entry["price"] for cell, entry in tomllib.loads(known).items() if "price" in entry}
+    for cell, price in priced.items():
+        if "issue" not in price:
+            raise ValueError(f"{KNOWN_FILE.name}: {cell}: a price needs the `issue` that names it")
+    return {cell: excusable(cell, price["more"]) for cell, price in priced.items()}
 
 
 def excusable(cell: str, harms: Harms) -> Harms:
@@ -75,10 +84,16 @@ def totals(table: Table) -> str:
     return f"{sum(map(bool, table.values()))} of {len(table)} cells have a harm. In all: {text(total)}."
 
 
-def worse(table: Table, other: Table) -> list[str]:
-    """The cells that have more of some harm than `other` has. What `other` leaves out counts as 0."""
-    return [
-        cell
-        for cell, harms in table.items()
-        if any(count > other.get(cell, {}).get(harm, 0) for harm, count in harms.items())
-    ]
+def excess(harms: Harms, *allowed: Harms) -> set[str]:
+    """The harms of which there are more than the sum of `allowed`. What is left out counts as 0."""
+    return {harm for harm, count in harms.items() if count > sum(one.get(harm, 0) for one in allowed)}
+
+
+def worse(ours: Table, previous: Table, prices: Table) -> dict[str, set[str]]:
+    """The cells that have more of some harms than in the previous release and their price, with those harms."""
+    found = {cell: excess(ours[cell], previous[cell], prices.get(cell, {})) for cell in ours if cell in previous}
+    return {cell: harms for cell, harms in found.items() if harms}
+
+
+def worse_twice(first: dict[str, set[str]], second: dict[str, set[str]]) -> list[str]:
+    return sorted(cell for cell, harms in first.items() if harms & second.get(cell, set()))

@@ -10,6 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator
@@ -20,6 +21,10 @@ from .env import Env
 Job = dict[str, Any]
 Result = dict[str, Any]
 
+# Starting a run takes more CPU time than all its waiting, so runs that start together would delay each other.
+START_GAP_S = 1.5
+
+_starting = threading.Lock()
 _running: set[subprocess.Popen] = set()
 
 
@@ -64,6 +69,8 @@ def _play_one(script: str, job: Job) -> Result:
 
     command = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command += [sys.executable, "-B", script, "--child", str(spec)]
+    with _starting:
+        time.sleep(START_GAP_S)
     began = time.time()
     with (folder / "harness.log").open("wb") as log:
         child = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
