@@ -75,9 +75,9 @@ class Untold(unittest.TestCase):
 
 
 class Needless(unittest.TestCase):
-    def test_an_alarm_is_needless_after_the_page(self) -> None:
-        self.assertEqual(judged([fires("a", 0, paged_at=49)], alarm(50, "a"))["needless_alarms"], 1)
-        self.assertEqual(judged([fires("a", 0, paged_at=51)], alarm(50, "a"))["needless_alarms"], 0)
+    def test_an_alarm_is_needless_after_the_page_unless_it_crosses_a_delayed_one(self) -> None:
+        for paged_at, alarm_at, count in (51, 50, 0), (41, 50, 0), (40, 50, 1), (5, 6, 1):
+            self.assertEqual(judged([fires("a", 0, paged_at)], alarm(alarm_at, "a"))["needless_alarms"], count)
 
     def test_an_alarm_is_needless_after_another_about_the_same(self) -> None:
         facts = [fires("a", 0), fires("b", 0)]

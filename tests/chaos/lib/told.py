@@ -13,6 +13,9 @@ Fact = dict[str, Any]
 Request = dict[str, Any]
 
 TOLD_WITHIN_S = 120
+# An alarm that is due can cross the page, because nodes look for deliveries only every few seconds, and send in turns.
+# The simulation's judge of the fallback allows as much.
+CROSSING_S = 10
 
 
 @dataclasses.dataclass(frozen=True)
@@ -31,6 +34,11 @@ class Firing:
 
     def is_in_time(self, told_at: float) -> bool:
         return self.began_at <= told_at <= self.due_at + TOLD_WITHIN_S
+
+    def is_lacking(self, at: float) -> bool:
+        """Whether the pager does not have it yet, or has only just got it after a delay."""
+        was_delayed = self.paged_at > self.due_at + CROSSING_S
+        return at < self.paged_at + (CROSSING_S if was_delayed else 0)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -119,7 +127,7 @@ def needless(firings: list[Firing], alarms: list[Alarm]) -> list[Alarm]:
     for number, alarm in enumerate(alarms):
         earlier = alarms[:number]
         known = {firing for other in earlier for firing in other.listed}
-        lacking = {firing for firing in firings if firing.paged_at > alarm.at and firing not in known}
+        lacking = {firing for firing in firings if firing.is_lacking(alarm.at) and firing not in known}
 
         is_repeat = any(other.id == alarm.id for other in earlier)
         counts_news = alarm.counted and not is_repeat and any(firing.due_at <= alarm.at for firing in lacking)
