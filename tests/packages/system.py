@@ -11,7 +11,7 @@ ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "
                "DEBIAN_FRONTEND": "noninteractive"}
 INSTALLED = "systemd,systemd-sysv,dbus,ca-certificates,curl"
 # Scenarios install these without a network.
-DOWNLOADED = "prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm podman crun".split()
+DOWNLOADED = "prometheus prometheus-alertmanager procps apache2-utils bash-completion zsh fish man-db rpm podman crun".split()
 # Two flushes at the scenarios' group_interval.
 DUPLICATE_WINDOW_SECONDS = 2.5
 PEER_TIMEOUT_SECONDS = 2
@@ -21,8 +21,8 @@ class Skipped(Exception):
     """An input of the scenario is missing."""
 
 
-def wait_for(what, condition):
-    deadline = time.monotonic() + 60
+def wait_for(what, condition, seconds=60):
+    deadline = time.monotonic() + seconds
     while not (value := condition()):
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
         time.sleep(0.2)

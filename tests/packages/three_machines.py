@@ -1,12 +1,13 @@
-"""The guide for three machines (deploy/systemd/README.md), word for word, on three systems with a network each."""
+"""The guide for three machines (deploy/systemd/README.md), word for word, on three systems with a network each, and a Prometheus."""
 import contextlib
+import json
 import pathlib
 import ssl
 import subprocess
 import time
 
-from harness.mocks import SmtpMock
-from scenarios import install, manual
+from harness.mocks import HttpMock, Log, Request, SmtpMock
+from scenarios import manual
 from system import System, boot, wait_for
 
 GUIDE = "../deploy/systemd/README.md"
@@ -14,6 +15,19 @@ MAIL_SERVER = "192.168.10.1"
 # Longer than the default --cluster.peer-timeout.
 DUPLICATE_WINDOW_SECONDS = 20
 NETWORKS = pathlib.Path("/run/netns")
+ALICES_PASSWORD = "alices-secret"
+
+
+class Webhooks(HttpMock):
+    """The services of the fallback and the heartbeat."""
+
+    def __init__(self, host: str) -> None:
+        self.log = Log()
+        super().__init__(host=host)
+
+    def answer(self, request: Request) -> dict[str, object]:
+        self.log.add(request)
+        return {}
 
 
 def ip(line: str) -> None:
@@ -38,37 +52,99 @@ def mail_server(folder: pathlib.Path) -> SmtpMock:
     return SmtpMock({"starttls": True, "auth": ["PLAIN"], "users": {"alerts@example.org": "secret"}}, host=MAIL_SERVER, tls=tls)
 
 
+def follow_guide(machines: list[System], prometheus: System, mail: SmtpMock, hooks: HttpMock) -> None:
+    for number, machine in enumerate(machines, start=1):
+        machine.run(f"""hostname am-{number}; echo {MAIL_SERVER} smtp.example.org >> /etc/hosts
+                        cp mail.crt /usr/local/share/ca-certificates; update-ca-certificates""")
+        machine.run(manual(GUIDE, "apt install"))
+
+    first = machines[0]
+    answers = f"secret\n{hooks.url}/fallback\n{hooks.url}/heartbeat\n" + f"{ALICES_PASSWORD}\n" * 2
+    first.run("cd /usr/share/doc/carillon\n" + manual(GUIDE, "openssl rand"), stdin=answers)
+    first.run(f"sed -i s/:587/:{mail.port}/ ~/carillon/alertmanager.yml")
+    folder = first.run("tar -C ~ -c carillon | base64")
+    for machine in *machines[1:], prometheus:
+        machine.run("base64 -d | tar -C ~ -x", stdin=folder)
+
+    for machine in machines:
+        machine.run(manual(GUIDE, "systemctl restart"))
+    wait_for("doctor finds no problem", lambda: first.attempt(manual(GUIDE, "doctor")).returncode == 0)
+
+    prometheus.run("cat ~/carillon/prometheus.yml > /etc/prometheus/prometheus.yml")
+    prometheus.run(manual(GUIDE, "reload prometheus"))
+    first.run(manual(GUIDE, "TestMail"))
+
+
+def check_guards(machines: list[System]) -> None:
+    """Each node has started once, has its machine's name, and demands a login. No secret is open to other users."""
+    for number, machine in enumerate(machines, start=1):
+        assert machine.run("journalctl -o cat -u carillon | grep -c '^Started carillon'") == "1\n"
+        machine.run("systemctl is-enabled carillon")
+        machine.run("curl -s localhost:9093/api/v2/status", "Unauthorized")
+        status = json.loads(machine.run(f"curl -fsSu alice:{ALICES_PASSWORD} localhost:9093/api/v2/status"))
+        assert status["cluster"]["name"] == f"am-{number}", status["cluster"]
+        assert machine.run("find /etc/alertmanager ~ -type f -perm /o+r ! -name '.*'") == ""
+
+    report = json.loads(machines[0].run("carillonctl cluster doctor -o json"))
+    assert len(report["nodes"]) == 3 and not report["problems"] and not report["missingSafeguards"], report
+
+
+def check_prometheus(prometheus: System, hooks: HttpMock) -> None:
+    def value(query: str) -> list[str]:
+        answer = json.loads(prometheus.run(f"curl -fsS localhost:9090/api/v1/query --data-urlencode 'query={query}'"))
+        return [sample["value"][1] for sample in answer["data"]["result"]]
+
+    def has_heartbeat() -> bool:
+        return any(request.path == "/heartbeat" and b"Watchdog" in request.body for request in hooks.log.all())
+
+    wait_for("Prometheus's Watchdog reaches the heartbeat", has_heartbeat, seconds=120)
+    posted_to = 'count(sum by (instance) (alertmanager_alerts_received_total{status="firing"}) > 0)'
+    wait_for("Prometheus scrapes all nodes", lambda: value(posted_to) == ["3"], seconds=120)
+    errors = prometheus.run("curl -fsS localhost:9090/metrics | grep ^prometheus_notifications_errors_total.*192.168")
+    assert [line.split()[-1] for line in errors.splitlines()] == ["0"] * 3, errors
+
+
+def check_notifications(first: System, mail: SmtpMock, hooks: HttpMock) -> None:
+    """The guide's two tests arrive once, and so does an alert whose first node is killed before it is due."""
+
+    def mails() -> list[bytes]:
+        return [session["data"] for session in mail.log.all() if session["data"]]
+
+    def fallbacks() -> list[bytes]:
+        return [request.body for request in hooks.log.all() if request.path == "/fallback"]
+
+    wait_for("the test mail and the fallback's message arrive", lambda: mails() and fallbacks())
+    first.run("carillonctl --alertmanager.url=http://localhost:9093 alert add KilledNode")
+    first.run("sleep 25; systemctl kill --signal=KILL carillon")
+    wait_for("the second mail arrives", lambda: len(mails()) > 1)
+    time.sleep(DUPLICATE_WINDOW_SECONDS)
+
+    test, killed = mails()
+    assert b"[FIRING:1] TestMail" in test and b"alerts.example.org" in test and b"[FIRING:1] KilledNode" in killed
+    (alarm,) = fallbacks()
+    assert b"FallbackTest" in alarm
+    first.run("systemctl show -P NRestarts carillon", "1")
+    first.run("carillonctl cluster doctor")
+
+
 def three_machines(system: System) -> None:
+    """`system` is Prometheus's machine."""
     with contextlib.ExitStack() as stack:
         ip("link add bridge0 up type bridge")
         stack.callback(ip, "link delete bridge0")
         ip(f"address add {MAIL_SERVER}/24 dev bridge0")
-        mail = mail_server(system.packages)
+        mail, hooks = mail_server(system.packages), Webhooks(host=MAIL_SERVER)
         stack.callback(mail.close)
+        stack.callback(hooks.close)
         machines = [stack.enter_context(boot(system.root, system.packages, network(stack, number))) for number in (1, 2, 3)]
-        for machine in machines:
-            machine.run(f"""echo {MAIL_SERVER} smtp.example.org >> /etc/hosts
-                            cp mail.crt /usr/local/share/ca-certificates; update-ca-certificates; apt install procps""")
-            install(machine)
-        first = machines[0]
-        first.run("cd /usr/share/doc/carillon\n" + manual(GUIDE, "openssl rand"), stdin="secret\n")
-        first.run(f"sed -i s/:587/:{mail.port}/ ~/carillon/alertmanager.yml")
-        folder = first.run("tar -C ~ -c carillon | base64")
-        for machine in machines:
-            machine.run("base64 -d | tar -C ~ -x", stdin=folder)
-            machine.run(manual(GUIDE, "install -m 640"))
-        wait_for("doctor finds no problem", lambda: first.attempt(manual(GUIDE, "doctor")).returncode == 0)
+        system.run("apt install prometheus procps; systemctl start prometheus")
+        wait_for("Prometheus is ready", lambda: system.attempt("curl -f localhost:9090/-/ready").returncode == 0)
 
-        def mails() -> list[bytes]:
-            return [session["data"] for session in mail.log.all() if session["data"]]
-
-        first.run(manual(GUIDE, "TestMail").replace("TestMail", "Watchdog"))
-        first.run(manual(GUIDE, "TestMail"))
-        wait_for("the test mail arrives", mails)
-        first.run(manual(GUIDE, "KilledNode"))
-        wait_for("the second mail arrives", lambda: len(mails()) > 1)
-        time.sleep(DUPLICATE_WINDOW_SECONDS)
-        test, killed = mails()
-        assert b"[FIRING:1] TestMail" in test and b"alerts.example.org" in test and b"[FIRING:1] KilledNode" in killed
-        first.run("systemctl show -P NRestarts carillon", "1")
-        first.run(manual(GUIDE, "doctor"))
+        try:
+            follow_guide(machines, system, mail, hooks)
+            check_prometheus(system, hooks)
+            check_guards(machines)
+            check_notifications(machines[0], mail, hooks)
+        except AssertionError:
+            print(*(machine.run("journalctl -n 25 -o cat -u carillon") for machine in machines), sep="\n")
+            raise

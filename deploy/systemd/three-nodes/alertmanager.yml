@@ -39,17 +39,17 @@ receivers:
       - to: operators@example.org
         send_resolved: true
 
-  # Add a service that works without your mail server. Until then, nobody is told if mail fails.
+  # A service that wakes somebody without your mail server. Another integration, such as Pushover, does as well.
   - name: fallback
-    # webhook_configs:
-    #   - url: https://sms.example.org/alerts
-    #     send_resolved: false
+    webhook_configs:
+      - url_file: /etc/alertmanager/fallback-url
+        send_resolved: false
 
   # Add a chat.
   - name: carillon-operators
 
-  # Add the webhook of a service that calls you when the requests stop.
+  # A service that calls you when the requests stop.
   - name: heartbeat
-    # webhook_configs:
-    #   - url: https://heartbeat.example.org/ping
-    #     send_resolved: false
+    webhook_configs:
+      - url_file: /etc/alertmanager/heartbeat-url
+        send_resolved: false

@@ -4,6 +4,9 @@ alerting:
   alertmanagers:
     - static_configs:
         - targets: ["192.168.10.11:9093", "192.168.10.12:9093", "192.168.10.13:9093"]
+      basic_auth:
+        username: prometheus
+        password_file: /etc/prometheus/carillon-password
 
 rule_files:
   - /etc/prometheus/carillon-alerts.yml # deploy/monitoring/alerts.yml
@@ -12,3 +15,6 @@ scrape_configs:
   - job_name: alertmanager
     static_configs:
       - targets: ["192.168.10.11:9093", "192.168.10.12:9093", "192.168.10.13:9093"]
+    basic_auth:
+      username: prometheus
+      password_file: /etc/prometheus/carillon-password

@@ -11,6 +11,9 @@ pub const FILES: &[&str] = &[
     "systemd/three-nodes/carillon.env",
     "systemd/three-nodes/alertmanager.yml",
     "systemd/three-nodes/prometheus.yml",
+    "systemd/three-nodes/web.yml",
+    "systemd/three-nodes/amtool.yml",
+    "systemd/three-nodes/carillonctl-login.yml",
 ];
 
 /// Settings of a unit by section and key. Keys may repeat.
@@ -87,7 +90,7 @@ fn the_unit_provides_the_storage_path_and_is_sandboxed() {
 }
 
 #[test]
-fn the_three_machines_are_the_same_for_nodes_and_for_prometheus() {
+fn the_three_machines_are_the_same_for_nodes_prometheus_and_carillonctl() {
     loads(&deploy("systemd/three-nodes/alertmanager.yml"));
     let peers = options(&command_line("systemd/three-nodes/carillon.env")).cluster.unwrap().peers;
     let host = |address: &String| address.split(':').next().unwrap().to_owned();
@@ -98,6 +101,9 @@ fn the_three_machines_are_the_same_for_nodes_and_for_prometheus() {
         assert!(targets.iter().all(|target| target.ends_with(":9093")));
         assert_eq!(targets.iter().map(host).collect::<Vec<_>>(), hosts);
     }
+
+    let urls: Vec<String> = hosts.iter().map(|host| format!("http://{host}:9093")).collect();
+    assert_eq!(yaml("systemd/three-nodes/amtool.yml")["alertmanager.urls"], urls.join(" "));
 }
 
 #[test]

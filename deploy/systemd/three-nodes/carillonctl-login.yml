@@ -1,0 +1,4 @@
+# /root/.config/prometheus/carillonctl-login.yml, which amtool.yml names.
+basic_auth:
+  username: carillonctl
+  password_file: /root/.config/prometheus/carillonctl-password
