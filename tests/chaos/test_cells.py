@@ -45,6 +45,10 @@ class Cells(unittest.TestCase):
             with self.assertRaisesRegex(ValueError, f"`{harm}` cannot be excused"):
                 cells.prices(f"a.price = {{ issue = 7, more = {{ {harm} = 1 }} }}")
 
+    def test_only_a_node_that_cannot_deliver_may_lose_a_notification(self):
+        for cell, most in cells.bounds(cells.KNOWN_FILE.read_text()).items():
+            self.assertTrue("lost" not in most or cell.endswith(("/wrong-key", "/no-route")), cell)
+
     def test_the_fallback_has_the_shipped_route(self):
         shipped = yaml.safe_load((pathlib.Path(__file__).resolve().parents[2] / "config/fallback.yml").read_text())
         self.assertEqual(FALLBACK_ROUTE, shipped["route"]["routes"][0])
