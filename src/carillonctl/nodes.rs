@@ -13,7 +13,7 @@ use super::{args::Globals, error::CtlError, server::Server, terminal::print_to_s
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// The result of a request to one node. It is `None` while the node has not answered.
-pub type Outcome<T, E = CtlError> = Option<Result<T, E>>;
+type Outcome<T> = Option<Result<T, CtlError>>;
 
 /// Returns a client for the first node that is ready. If none is, it takes one that is still catching up with its
 /// peers, and warns.
@@ -79,14 +79,14 @@ pub fn patience(globals: &Globals) -> Duration {
 
 /// Runs `requests` at once, and returns their outcomes in the same order. It returns before all have ended if
 /// `is_decided` says so, or if `patience` is over and one has succeeded.
-pub async fn collect<T, E>(
-    requests: impl Iterator<Item = impl Future<Output = Result<T, E>>>,
+async fn collect<T>(
+    requests: impl Iterator<Item = impl Future<Output = Result<T, CtlError>>>,
     patience: Duration,
-    is_decided: impl Fn(&[Outcome<T, E>]) -> bool,
-) -> Vec<Outcome<T, E>> {
+    is_decided: impl Fn(&[Outcome<T>]) -> bool,
+) -> Vec<Outcome<T>> {
     let mut running: FuturesUnordered<_> =
         requests.enumerate().map(|(index, request)| async move { (index, request.await) }).collect();
-    let mut outcomes: Vec<Outcome<T, E>> = std::iter::repeat_with(|| None).take(running.len()).collect();
+    let mut outcomes: Vec<Outcome<T>> = std::iter::repeat_with(|| None).take(running.len()).collect();
     let mut patience_over = pin!(tokio::time::sleep(patience));
 
     while !is_decided(&outcomes) {

@@ -141,6 +141,15 @@ fn a_node_that_hangs_does_not_cost_the_doctor_its_timeout() {
     assert!(!text.contains(&format!("{} does not answer", server.address)), "{text}");
 }
 
+#[test]
+fn the_doctor_gives_up_a_hanging_node_even_if_no_other_answers() {
+    let home = tempfile::tempdir().unwrap();
+    let (_port, hangs) = hanging();
+
+    let (has_succeeded, text) = ctl(home.path(), &[&closed(), &hangs], "--timeout=1m cluster doctor");
+    assert!(!has_succeeded && text.contains("it was given up after 3s"), "{text}");
+}
+
 /// Starts a mock that answers each request with `body`. Returns its address, and the logins that it has got.
 fn mock_with_logins(body: &'static str) -> (String, mpsc::Receiver<String>) {
     let (listener, address) = hanging();

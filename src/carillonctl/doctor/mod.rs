@@ -20,7 +20,7 @@ use self::answers::{ALERTMANAGER, CARILLON, Delivery, Failure, Member, Node, Nod
 use super::{
     args::{DoctorArgs, Output},
     context::Context,
-    error::{CtlError, ServerError},
+    error::CtlError,
     model::{Status, TestAttempt},
     nodes,
     server::Server,
@@ -53,27 +53,24 @@ pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> R
     if problems.is_empty() { Ok(()) } else { Err(CtlError::AlreadyPrinted) }
 }
 
-/// Asks all nodes at once. One that hangs is given up after a few seconds, unless no other has answered.
+/// Asks all nodes at once. Of several nodes, one that hangs is given up after a few seconds.
 async fn ask_all(servers: &[Server], receiver: Option<&str>, context: &Context) -> Vec<NodeResponse> {
-    // A refusal is an answer too, so it is a success here.
-    let requests = servers.iter().map(|server| async move {
-        match server.status().await {
-            Err(error @ ServerError::NoAnswer { .. }) => Err(error),
-            answer => Ok(answer.map(|status| status.value)),
-        }
-    });
-    let patience = nodes::patience(&context.globals);
-    let outcomes = nodes::collect(requests, patience, |_| false).await;
+    if let [server] = servers {
+        return vec![ask(server, status(server).await, receiver, context.globals.timeout).await];
+    }
 
-    let limit = if servers.len() > 1 { LATER_ANSWER_LIMIT } else { context.globals.timeout };
-    let asks = servers.iter().zip(outcomes).map(|(server, outcome)| {
-        let status = match outcome {
-            Some(result) => result.and_then(|answer| answer).map_err(Failure::from),
-            None => Err(Failure::Other(format!("it was given up after {patience:?}. Name it alone to wait longer"))),
-        };
-        ask(server, status, receiver, limit)
+    let patience = nodes::patience(&context.globals);
+    let asks = servers.iter().map(|server| async move {
+        let status = tokio::time::timeout(patience, status(server)).await.unwrap_or_else(|_| {
+            Err(Failure::Other(format!("it was given up after {patience:?}. Name it alone to wait longer")))
+        });
+        ask(server, status, receiver, LATER_ANSWER_LIMIT).await
     });
     join_all(asks).await
+}
+
+async fn status(server: &Server) -> Result<Status, Failure> {
+    Ok(server.status().await?.value)
 }
 
 /// Asks a node that has told its `status` for the rest. `limit` applies to each request but the test notifications.
