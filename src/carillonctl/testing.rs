@@ -9,7 +9,9 @@ use super::{command_line::Action, context::Context, read_command_line, run};
 pub fn ctl(line: &str, files: &[(&str, &str)]) -> (String, bool) {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
-        fs::write(folder.path().join(name), text).unwrap();
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
     }
 
     let dir = folder.path().to_str().unwrap();

@@ -198,7 +198,8 @@ async fn check_text(file: &Path, text: &str, checked: Checked, args: &CheckConfi
     let count = warnings.len();
     let failure = templates.as_ref().err().map(ToString::to_string);
     let result = format!("  SUCCESS\n{}\n", counts(&loaded, failure.as_deref()));
-    let checked = Checked { valid: failure.is_none(), result, failure, warnings, notes, ..checked };
+    let errors = if failure.is_some() { template_check::unloadable_files(&loaded, &places) } else { Vec::new() };
+    let checked = Checked { valid: failure.is_none(), result, failure, errors, warnings, notes, ..checked };
     if args.strict && count > 0 { checked.refused(CtlError::Warnings(count).to_string()) } else { checked }
 }
 

@@ -78,24 +78,61 @@ pub fn template_places(places: &[Place]) -> HashMap<&str, &Place> {
 }
 
 /// Redirects the template patterns of `loaded` to the local directories given by `--template.dir`, except relative
-/// patterns that already match a file. Returns a note for each pattern that matches no file.
+/// patterns that already match a file. Returns a note for each pattern that matches no file, or those of another.
 pub fn find_templates(loaded: &mut Loaded, places: &[Place], context: &Context) -> Vec<Note> {
     let patterns = template_places(places);
+    let mut redirects = Redirects::default();
     let mut notes = Vec::new();
     for (index, pattern) in Arc::make_mut(&mut loaded.config).templates.iter_mut().enumerate() {
         let path = format!("templates[{index}]");
         let place = patterns.get(&*path);
         let is_relative = place.is_some_and(|place| !place.value.starts_with(['/', '$']));
-        *pattern = in_checkout(pattern, is_relative, context);
+        let local = in_checkout(pattern, is_relative, context);
+        let doubt = redirects.doubt(pattern, &local);
+        *pattern = local;
 
-        if !has_files(pattern) {
-            let what = loaded.expansion.hide(&format!("{} matches no file", pattern.display()));
-            let allowed = "--template.dir says where the files are in this checkout".to_owned();
+        if let Some((what, advice)) = doubt {
+            let what = loaded.expansion.hide(&what);
             let line = place.map(|place| place.line).or_else(|| line_of(places, &path));
-            notes.push(Note { kind: Some(Kind::AbsentFile), line, path, what, allowed });
+            notes.push(Note { kind: Some(Kind::AbsentFile), line, path, what, allowed: advice.to_owned() });
         }
     }
     notes
+}
+
+/// For each local template file that `--template.dir` has led to, the directory of the first such pattern, and the
+/// directory that has replaced it.
+#[derive(Default)]
+pub struct Redirects(HashMap<PathBuf, (PathBuf, PathBuf)>);
+
+impl Redirects {
+    /// Says why the `local` pattern does not find the files that `written` finds on the server, and what to do.
+    pub fn doubt(&mut self, written: &Path, local: &Path) -> Option<(String, &'static str)> {
+        let files = Templates::files(&[local.to_owned()]);
+        if files.is_empty() {
+            let advice = "--template.dir says where the files are in this checkout";
+            return Some((format!("{} matches no file", local.display()), advice));
+        }
+        if written == local {
+            return None;
+        }
+
+        let from = folder(written)?;
+        let to = folder(local)?;
+        for file in files {
+            let (first_from, first_to) = self.0.entry(file).or_insert_with(|| (from.to_owned(), to.to_owned()));
+            if first_to.as_path() == to && first_from.as_path() != from {
+                let what = format!(
+                    "--template.dir takes the same files in {} for {} and for {}",
+                    to.display(),
+                    first_from.display(),
+                    from.display()
+                );
+                return Some((what, "give each directory its own with --template.dir=FROM=DIR"));
+            }
+        }
+        None
+    }
 }
 
 /// Returns the template `pattern` as `--template.dir` redirects it, unless it `is_relative` and already matches a file.
@@ -117,9 +154,18 @@ fn has_files(pattern: &Path) -> bool {
 /// the pattern's prefix `FROM` becomes `DIRECTORY`. `FROM` defaults to the pattern's directory, up to the first
 /// wildcard. Returns `None` if `pattern` is not below `FROM`.
 fn moved(pattern: &Path, dir: &str) -> Option<PathBuf> {
-    let folder = pattern.ancestors().skip(1).find(|above| !above.to_string_lossy().contains(['*', '?', '[']))?;
+    let folder = folder(pattern)?;
     let (from, to) = dir.split_once('=').map_or((folder, dir), |(from, to)| (Path::new(from), to));
     Some(Path::new(to).join(pattern.strip_prefix(from).ok()?))
+}
+
+/// Returns the directory of `pattern`, up to the first wildcard.
+fn folder(pattern: &Path) -> Option<&Path> {
+    pattern.ancestors().skip(1).find(|above| !has_wildcard(above))
+}
+
+pub fn has_wildcard(pattern: &Path) -> bool {
+    pattern.to_string_lossy().contains(['*', '?', '['])
 }
 
 /// Fetches and parses the configuration that `server` runs. Secrets and the values of environment variables are masked
@@ -195,6 +241,20 @@ mod tests {
                 let (text, passes) = ctl(&format!("{command} --template.dir={dir}"), &files);
                 assert_eq!(passes, is_found, "{dir}: {text}");
             }
+        }
+    }
+
+    #[test]
+    fn patterns_of_two_directories_that_are_led_to_the_same_files_get_a_note() {
+        for (patterns, is_noted) in [
+            ("/absent/db/*.tmpl, /absent/web/*.tmpl", true),
+            ("/absent/db/a.tmpl, /absent/web/b.tmpl", false),
+            ("/absent/db/*.tmpl, /absent/db/a.tmpl", false),
+        ] {
+            let config = format!("templates: [{patterns}]\nroute: {{receiver: r}}\nreceivers: [{{name: r}}]");
+            let files = [("c.yml", &*config), ("a.tmpl", ""), ("b.tmpl", "")];
+            let (text, passes) = ctl("check-config --strict -o json --template.dir=DIR DIR/c.yml", &files);
+            assert!(passes && text.contains("--template.dir=FROM=DIR") == is_noted, "{patterns}: {text}");
         }
     }
 

@@ -95,6 +95,21 @@ mod tests {
     }
 
     #[test]
+    fn a_template_that_does_not_parse_is_named_with_its_directory_and_its_team() {
+        let parts = [
+            ("main.yml", "route: {receiver: rest}\nreceivers: [{name: rest}]"),
+            ("a.yml", "templates: [a/t.tmpl]"),
+            ("b.yml", "templates: [b/*.tmpl]"),
+        ];
+        let (joined, _) = ctl("config join DIR/main.yml DIR/a.yml DIR/b.yml", &parts);
+
+        let files = [("joined", &*joined), ("a/t.tmpl", ""), ("b/t.tmpl", "{{ define `b` }}")];
+        let (text, passes) = ctl("check-config -o json DIR/joined", &files);
+        assert!(!passes && text.contains("b/t.tmpl cannot be loaded") && text.contains("(from b.yml)"), "{text}");
+        assert!(!text.contains("a.yml"), "{text}");
+    }
+
+    #[test]
     fn a_key_of_the_main_file_is_not_blamed_on_the_team_before_it() {
         let text = checked("global: {resolve_timeout: soon}", "receivers: [{name: pay}]");
         assert!(text.contains("resolve_timeout") && !text.contains("(from "), "{text}");

@@ -2,8 +2,7 @@
 //! failing templates. Nothing is sent. Also finds template files in a wrong encoding, and those that disagree.
 
 use std::{
-    collections::HashMap,
-    path::PathBuf,
+    collections::{HashMap, HashSet},
     slice,
     sync::{Arc, LazyLock},
     time::Duration,
@@ -14,7 +13,7 @@ use crate::{
     alert::Labels,
     base::{clock::Clock, encoding, files, random::Random},
     config::{
-        Config, Route,
+        Config, Loaded, Route,
         places::{Place, lines_by_path},
     },
     go::text::quote,
@@ -88,36 +87,63 @@ pub fn misread_files(config: &Config, places: &[Place]) -> Vec<Note> {
     notes
 }
 
-/// Returns one note for each template that a file defines differently than an earlier file.
-pub fn redefinitions(config: &Config, places: &[Place]) -> Vec<Note> {
+/// Returns an error for each entry of `templates` with a file that cannot be loaded. The loader's own error has only
+/// the file's base name.
+pub fn unloadable_files(loaded: &Loaded, places: &[Place]) -> Vec<Note> {
     let lines = LazyLock::new(|| lines_by_path(places));
-    let mut in_force: HashMap<Arc<str>, (PathBuf, Definition)> = HashMap::new();
-    let mut notes = Vec::new();
+    let mut errors = Vec::new();
+    for (index, pattern) in loaded.config.templates.iter().enumerate() {
+        let files = Templates::files(slice::from_ref(pattern));
+        let Some((file, error)) = files.iter().find_map(|file| Some((file, Definition::in_file(file).err()?))) else {
+            continue;
+        };
+
+        let path = format!("templates[{index}]");
+        let what = loaded.expansion.hide(&format!("{} cannot be loaded: {error}", file.display()));
+        errors.push(Note { line: lines.get(&*path).copied(), path, what, ..Note::default() });
+    }
+    errors
+}
+
+/// Returns one note for each template of a file that differs from the one in force, however often the file is named.
+pub fn redefinitions(config: &Config, places: &[Place]) -> Vec<Note> {
+    let mut all = Vec::new();
     for (index, pattern) in config.templates.iter().enumerate() {
         for file in Templates::files(slice::from_ref(pattern)) {
             // Loading the templates reports a file that cannot be read.
-            for later in Definition::in_file(&file).unwrap_or_default() {
-                let known = in_force.get(&later.name);
-                if let Some((earlier_file, earlier)) = known.filter(|(_, earlier)| earlier.body != later.body) {
-                    let [first, second] = [(earlier_file, earlier), (&file, &later)]
-                        .map(|(file, definition)| format!("{}:{}", file.display(), definition.line.unwrap_or(1)));
-                    let winner = if later.is_empty { &first } else { &second };
-
-                    let path = format!("templates[{index}]");
-                    notes.push(Note {
-                        kind: Some(Kind::RedefinedTemplate),
-                        line: lines.get(&*path).copied(),
-                        path,
-                        what: format!("{first} and {second} define the template {} differently", quote(&later.name)),
-                        allowed: format!("all receivers get that of {winner}. If both are needed, rename one"),
-                    });
-                }
-
-                if known.is_none() || !later.is_empty {
-                    in_force.insert(Arc::clone(&later.name), (file.clone(), later));
-                }
-            }
+            let definitions = Definition::in_file(&file).unwrap_or_default();
+            all.extend(definitions.into_iter().map(|definition| (index, file.clone(), definition)));
         }
+    }
+
+    let mut in_force = HashMap::new();
+    for (position, (_, _, definition)) in all.iter().enumerate() {
+        if !definition.is_empty || !in_force.contains_key(&definition.name) {
+            in_force.insert(&definition.name, position);
+        }
+    }
+
+    let lines = LazyLock::new(|| lines_by_path(places));
+    let place = |position: usize| format!("{}:{}", all[position].1.display(), all[position].2.line.unwrap_or(1));
+    let mut noted = HashSet::new();
+    let mut notes = Vec::new();
+    for (position, (_, file, definition)) in all.iter().enumerate() {
+        let Some(&winner) = in_force.get(&definition.name) else { continue };
+        if all[winner].2.body == definition.body || !noted.insert((file, &definition.name)) {
+            continue;
+        }
+
+        let first = position.min(winner);
+        let second = position.max(winner);
+        let path = format!("templates[{}]", all[second].0);
+        let template = quote(&definition.name);
+        notes.push(Note {
+            kind: Some(Kind::RedefinedTemplate),
+            line: lines.get(&*path).copied(),
+            path,
+            what: format!("{} and {} define the template {template} differently", place(first), place(second)),
+            allowed: format!("all receivers get that of {}. If both are needed, rename one", place(winner)),
+        });
     }
     notes
 }
@@ -179,6 +205,18 @@ mod tests {
 
         let (text, _) = check("{{define `title` -}} {{/* copied */}}{{.Status}}{{end}}");
         assert!(text.contains(r#""notes":[]"#), "{text}");
+    }
+
+    #[test]
+    fn files_that_are_named_twice_get_one_note_with_the_last_definition() {
+        for (patterns, winner) in [("'*.tmpl', '*.tmpl'", "b.tmpl:1"), ("'*.tmpl', a.tmpl", "a.tmpl:1")] {
+            let config = format!("route: {{receiver: r}}\nreceivers: [{{name: r}}]\ntemplates: [{patterns}]");
+            let files =
+                [("file", &*config), ("a.tmpl", "{{define `t`}}a{{end}}"), ("b.tmpl", "{{define `t`}}b{{end}}")];
+            let (text, _) = ctl("check-config -o json DIR/file", &files);
+            assert_eq!(text.matches("redefined-template").count(), 1, "{text}");
+            assert!(text.contains(&format!("get that of {winner}")), "{text}");
+        }
     }
 
     #[test]
