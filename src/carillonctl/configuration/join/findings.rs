@@ -8,7 +8,7 @@ use crate::carillonctl::configuration::note::Note;
 pub struct Findings {
     /// Why the files are refused.
     pub errors: Vec<String>,
-    /// What could not be checked.
+    /// What could not be checked, or may be meant.
     pub notes: Vec<String>,
 }
 

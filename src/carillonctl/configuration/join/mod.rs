@@ -68,7 +68,7 @@ pub fn run(args: &JoinArgs, context: &Context, out: &mut dyn Write) -> Result<()
         terminal::print_to_stderr(&format!("Note: {note}"));
     }
     if findings.notes.len() > NOTES_MAX {
-        terminal::print_to_stderr(&format!("Note: {} more could not be checked", findings.notes.len() - NOTES_MAX));
+        terminal::print_to_stderr(&format!("Note: {} more are not shown", findings.notes.len() - NOTES_MAX));
     }
     if !findings.errors.is_empty() {
         return Err(CtlError::Text(findings.errors.join("\n")));

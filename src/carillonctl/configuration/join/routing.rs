@@ -10,18 +10,21 @@ use super::{
     findings::{At, Findings},
     overlap::{Example, Search, targets},
     part::File,
-    team::Team,
+    team::{Team, as_text},
 };
 use crate::{
     alert::{
         label_set,
-        matcher::{Matcher, ParseMode},
+        matcher::{MatchOp, Matcher, ParseMode},
     },
     carillonctl::configuration::search::inhibitions::GaveUp,
     config::InhibitRule,
 };
 
 const SIMPLER: &str = "the search is too large. A matcher with a plain value, such as team=\"web\", would decide it";
+/// The label that usually says whose an alert is, and one that never does.
+const TEAM: &str = "team";
+const SEVERITY: &str = "severity";
 
 struct Check<'c> {
     /// The main file's path, for advice.
@@ -33,9 +36,10 @@ struct Check<'c> {
 
 pub fn check(main: &File<'_>, files: &[File<'_>], mode: ParseMode, findings: &mut Findings) {
     let teams = Vec::from_iter(files.iter().filter_map(|file| Team::read(file, mode, findings)));
+    let of_main = Team::stopping_in(main, mode);
     let mut check = Check { main: main.path.display().to_string(), teams: &teams, search: Search::new(), findings };
     check.routes();
-    check.rules();
+    check.rules(&of_main);
 }
 
 impl<'c> Check<'c> {
@@ -53,7 +57,7 @@ impl<'c> Check<'c> {
             self.search.begin_check();
             let found = self.first_with_alert(
                 (later.route, "shares alerts with"),
-                stopping.sharing(&later.matchers),
+                stopping.sharing(&later.matchers).filter_map(|number| teams.get(number)),
                 |search, earlier| search.shared(earlier, &later.matchers),
             );
 
@@ -75,26 +79,49 @@ impl<'c> Check<'c> {
         }
     }
 
-    fn rules(&mut self) {
+    fn rules(&mut self, of_main: &'c [Team<'c>]) {
         let teams = self.teams;
         if teams.iter().all(|team| team.rules.is_empty()) {
             return;
         }
 
-        let mut routes = Candidates::default();
-        for (number, team) in teams.iter().enumerate() {
-            routes.add(number, &team.matchers);
-        }
+        let team_routes = index(teams);
+        let main_routes = index(of_main);
         for (number, team) in teams.iter().enumerate() {
             for (at, rule) in &team.rules {
-                let others = routes.sharing(&targets(rule)).filter(|other| *other != number);
-                self.rule(team, *at, rule, others);
+                let targets = targets(rule);
+                let others = team_routes.sharing(&targets).filter(|other| *other != number);
+                if let Some((what, advice)) = self.fault_of(team, *at, rule, others.filter_map(|it| teams.get(it))) {
+                    self.findings.refuse(*at, what, advice);
+                    continue;
+                }
+
+                let routes = main_routes.sharing(&targets).filter_map(|it| of_main.get(it));
+                self.note_muting_in_main(*at, rule, routes.filter(|route| !takes_only_alerts_of(team, route)));
             }
         }
     }
 
-    /// Checks a `rule` of `team`. `others` are the numbers of the other teams whose alerts it may mute.
-    fn rule(&mut self, team: &Team<'_>, at: At<'_>, rule: &InhibitRule, others: impl Iterator<Item = usize>) {
+    /// Notes if `rule` can mute an alert that one of the main file's `routes` takes.
+    fn note_muting_in_main(&mut self, at: At<'_>, rule: &InhibitRule, routes: impl Iterator<Item = &'c Team<'c>>) {
+        let found =
+            self.first_with_alert((at, "mutes alerts of"), routes, |search, route| search.muted_inside(rule, route));
+        if let Some((taker, alert)) = found {
+            let what = format!("the rule can mute alerts that the route in {} takes, such as {alert}", taker.route);
+            let advice =
+                format!("exclude them in target_matchers, or if that is meant, move the rule into {}", self.main);
+            self.findings.note(at, what, &advice);
+        }
+    }
+
+    /// Returns why a `rule` of `team` is refused, and what to write. `others` are the teams whose alerts it may mute.
+    fn fault_of(
+        &mut self,
+        team: &Team<'_>,
+        at: At<'_>,
+        rule: &InhibitRule,
+        others: impl Iterator<Item = &'c Team<'c>>,
+    ) -> Option<(String, String)> {
         self.search.begin_check();
         let outside = self.search.muted_outside(rule, &team.matchers).unwrap_or_else(|GaveUp| {
             let what = format!("cannot tell whether the rule mutes alerts outside the route in {}", team.route);
@@ -111,33 +138,30 @@ impl<'c> Check<'c> {
             (None, Some(alert)) => {
                 format!("the rule can mute alerts outside the route in {}, such as {}", team.route, label_set(alert))
             }
-            (None, None) => return,
+            (None, None) => return None,
         };
 
-        let advice = if let (Some((other, _)), None) = (victim, outside) {
-            let other = other.route.file.display();
-            format!(
-                "both routes get that alert. Exclude it in target_matchers, or move the rule or the route of {other}"
-            )
+        let advice = if outside.is_none() {
+            "both routes get that alert. Exclude it in target_matchers".to_owned()
         } else {
-            let lacking = team.matchers.iter().filter(|own| !rule.target.iter().any(|given| given.implies(own)));
+            let is_given = |own: &Matcher| rule.target.iter().any(|given| given.implies(own));
+            let lacking = team.original.iter().filter(|own| !is_given(&as_text(own)));
             let lacking = Vec::from_iter(lacking.map(|matcher| matcher.as_written().to_string()));
-            format!("add {} to target_matchers, or move the rule", lacking.join(" and "))
+            format!("add {} to target_matchers", lacking.join(" and "))
         };
-        self.findings.refuse(at, what, format!("{advice} into {}", self.main));
+        Some((what, format!("{advice}, or move the rule into {}", self.main)))
     }
 
-    /// Returns the first of the teams with these `numbers` for whose route `find` has an alert, and its labels. If it
-    /// finds none, and cannot rule out a route, it notes that the key `at` may have that `relation` to it.
+    /// Returns the first of `teams` for whose route `find` has an alert, and its labels. If it finds none, and cannot
+    /// rule out a route, it notes that the key `at` may have that `relation` to it.
     fn first_with_alert(
         &mut self,
         (at, relation): (At<'_>, &str),
-        numbers: impl Iterator<Item = usize>,
+        teams: impl Iterator<Item = &'c Team<'c>>,
         find: impl Fn(&mut Search, &[Matcher]) -> Example,
     ) -> Option<(&'c Team<'c>, String)> {
-        let teams = self.teams;
         let mut undecided = None;
-        for team in numbers.filter_map(|number| teams.get(number)) {
+        for team in teams {
             if self.search.is_exhausted() {
                 undecided = Some(format!("the route in {}, or a later one", team.route));
                 break;
@@ -157,23 +181,62 @@ impl<'c> Check<'c> {
     }
 }
 
-/// Says which matcher would keep two routes apart. Of the labels that only one of them needs, the one with the most
-/// `uses` is probably the one that names the teams.
+fn index<'t>(teams: &'t [Team<'_>]) -> Candidates<'t> {
+    let mut routes = Candidates::default();
+    for (number, team) in teams.iter().enumerate() {
+        routes.add(number, &team.matchers);
+    }
+    routes
+}
+
+/// Whether the alerts that a `route` of the main file takes from `team` are probably still that team's, as when it
+/// pages for all critical alerts. Matchers alone cannot tell that from another team's route, so labels' names decide.
+fn takes_only_alerts_of(team: &Team<'_>, route: &Team<'_>) -> bool {
+    let names_a_team = route.needed_labels().any(|label| label == TEAM);
+    !names_a_team && team.needed_labels().any(|label| label != SEVERITY && !route.tests(label))
+}
+
+/// Says which matcher would keep two routes apart. Of the labels that only one of them needs, `team` or else the one
+/// with the most `uses` is probably the one that names the teams.
 fn separation(earlier: &Team<'_>, later: &Team<'_>, uses: &HashMap<&str, usize>) -> String {
-    let mut lacking = Vec::new();
-    for (team, other) in [(later, earlier), (earlier, later)] {
-        let needed = other.matchers.iter().filter(|matcher| !matcher.matches_empty()).map(Matcher::name);
-        lacking
-            .extend(needed.filter(|name| team.matchers.iter().all(|own| own.name() != *name)).map(|name| (team, name)));
+    let pairs = [(earlier, later), (later, earlier)];
+    if let Some((team, _)) = pairs.iter().find(|(team, _)| team.matchers.iter().next().is_none()) {
+        return format!(
+            "the route in {} has no matchers of its own, and so matches all alerts. Give it the key matchers",
+            team.route
+        );
+    }
+    if let Some(advice) = pairs.iter().find_map(|(wide, narrow)| negation(wide, narrow)) {
+        return advice;
     }
 
-    match lacking.into_iter().max_by_key(|(_, name)| uses.get(*name).copied()) {
-        Some((team, name)) => {
-            format!(
-                "add {name}=\"\" to the matchers in {}, or the team's own value of that label",
-                team.route.file.display()
-            )
-        }
-        None => "change the matchers so that no alert matches both".to_owned(),
+    let rank = |label: &str| (label == TEAM, uses.get(label).copied());
+    let choices = Vec::from_iter(pairs.iter().filter_map(|(team, other)| {
+        let label = other.needed_labels().filter(|label| !team.tests(label)).max_by_key(|label| rank(label))?;
+        Some((rank(label), format!("{label}=\"\" to the matchers in {}", team.route.file.display())))
+    }));
+    let Some(highest) = choices.iter().map(|(rank, _)| *rank).max() else {
+        return "change the matchers so that no alert matches both".to_owned();
+    };
+
+    let best = Vec::from_iter(choices.into_iter().filter(|(rank, _)| *rank == highest).map(|(_, text)| text));
+    format!("add {}, or the team's own value of that label", best.join(", or "))
+}
+
+/// If `narrow` has all matchers of `wide` and more, says how `wide` leaves it its alerts and keeps most of its own.
+fn negation(wide: &Team<'_>, narrow: &Team<'_>) -> Option<String> {
+    let has = |team: &Team<'_>, matcher: &Matcher| team.original.iter().any(|own| own == matcher);
+    if !wide.original.iter().all(|matcher| has(narrow, matcher)) {
+        return None;
     }
+
+    let further = narrow.original.iter().filter(|matcher| !has(wide, matcher));
+    let further = further.max_by_key(|matcher| matcher.name() == TEAM)?.as_written();
+    let op = MatchOp::from_flags(further.op().is_regex(), !further.op().is_equal());
+    let negated = Matcher::new(op, further.name(), further.value()).ok()?;
+    Some(format!(
+        "add {negated} to the matchers in {}, unless those in {} are a mistake",
+        wide.route.file.display(),
+        narrow.route.file.display()
+    ))
 }

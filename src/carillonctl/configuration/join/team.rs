@@ -2,11 +2,15 @@
 
 use super::{
     findings::{At, Findings},
-    part::{File, ROUTE, key_text},
+    part::{File, ROUTE, ROUTES, key_text},
 };
 use crate::{
-    alert::matcher::{MatchOp, Matcher, Matchers, ParseMode},
-    config::{InhibitRule, environment::has_variable, matching},
+    alert::matcher::{Matcher, Matchers, ParseMode},
+    config::{
+        InhibitRule,
+        environment::{escape_variables, has_variable},
+        matching,
+    },
     go::yaml::{
         Kind, NodeId, Tree,
         decode::{Context, Decoder, Stop},
@@ -17,7 +21,10 @@ const RULES: &str = "inhibit_rules";
 
 pub struct Team<'f> {
     pub route: At<'f>,
+    /// The route's matchers for comparing, in which a variable is a plain text.
     pub matchers: Matchers,
+    /// The route's matchers for advice, with their variables as in the file.
+    pub original: Matchers,
     pub continues: bool,
     pub rules: Vec<(At<'f>, InhibitRule)>,
 }
@@ -54,7 +61,27 @@ impl<'f> Team<'f> {
             }
         }
 
-        Some(Team { route, matchers: as_texts(&matchers), continues, rules })
+        Some(Team { route, matchers: as_texts(&matchers), original: matchers, continues, rules })
+    }
+
+    /// Returns the routes below the root of the `main` file that keep their alerts from the teams. `check-config`
+    /// reports those that cannot be read.
+    pub fn stopping_in(main: &File<'f>, mode: ParseMode) -> Vec<Self> {
+        let stopping = |id: &NodeId| {
+            let Ok((original, false)) = matching::route(&main.tree, *id, mode) else { return None };
+            let route = At { file: main.path, line: main.tree.line(*id), key: ROUTE };
+            Some(Team { route, matchers: as_texts(&original), original, continues: false, rules: Vec::new() })
+        };
+        main.items(ROUTES).iter().filter_map(stopping).collect()
+    }
+
+    /// Returns the labels that an alert must have to match the route.
+    pub fn needed_labels(&self) -> impl Iterator<Item = &str> {
+        self.matchers.iter().filter(|matcher| !matcher.matches_empty()).map(Matcher::name)
+    }
+
+    pub fn tests(&self, label: &str) -> bool {
+        self.matchers.iter().any(|matcher| matcher.name() == label)
     }
 }
 
@@ -82,15 +109,15 @@ fn has_variables_in(tree: &Tree, id: NodeId, is_chosen: fn(&str) -> bool) -> boo
     })
 }
 
-/// Takes each expression with a variable as a plain text. As an expression it would match nothing, and so hide that the
-/// other matchers overlap.
 fn as_texts(matchers: &Matchers) -> Matchers {
-    let as_text = |matcher: &Matcher| {
-        if !has_variable(matcher.value()) {
-            return matcher.clone();
-        }
-        let op = MatchOp::from_flags(false, matcher.op().is_equal());
-        Matcher::new(op, matcher.name(), matcher.value()).unwrap_or_else(|_| matcher.clone())
-    };
     matchers.iter().map(as_text).collect()
+}
+
+/// Takes each variable in an expression as a plain text. Otherwise its `$` would let the expression match nothing, and
+/// so hide that the other matchers overlap.
+pub fn as_text(matcher: &Matcher) -> Matcher {
+    if !matcher.op().is_regex() || !has_variable(matcher.value()) {
+        return matcher.clone();
+    }
+    Matcher::new(matcher.op(), matcher.name(), escape_variables(matcher.value())).unwrap_or_else(|_| matcher.clone())
 }
