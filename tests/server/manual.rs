@@ -381,7 +381,8 @@ fn the_files_of_teams_are_joined() {
 
     let joined = fs::read(dir.join("alertmanager.yml")).unwrap();
     fs::write(dir.join("teams/ads.yml"), "route: {matchers: [severity=critical]}").unwrap();
-    assert!(!shell(dir, &block_with(TESTING, "config join")).output().unwrap().status.success());
+    let script = block_with(TESTING, "config join") + "\necho the script goes on";
+    assert!(!shell(dir, &script).output().unwrap().status.success());
     assert_eq!(fs::read(dir.join("alertmanager.yml")).unwrap(), joined);
 }
 
