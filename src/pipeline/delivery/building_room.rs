@@ -75,7 +75,7 @@ mod tests {
             tokio::time::sleep(Duration::from_secs(1)).await;
         };
 
-        join_all(["email"; 20].into_iter().chain(["pagerduty"]).map(|kind| build(kind))).await;
+        join_all(["email"; 20].into_iter().chain(["pagerduty"]).map(build)).await;
         assert_eq!(order.lock().iter().position(|kind| *kind == "pagerduty"), Some(2));
     }
 }
