@@ -315,9 +315,9 @@ fn typo_correction(writer: &RowWriter<'_>, index: usize, alerts: &[&ShownAlert])
     let value = nearest(alerts, name, typed.value())?;
     let instead = matcher_text(MatchOp::Equal, name, value);
 
-    let mut filters: Vec<&str> = items.iter().map(|(text, _)| text.as_str()).collect();
-    filters[index] = &instead;
-    let href = filters.iter().fold(writer.request.to("alerts"), |to, filter| to.with("filter", filter)).build();
+    let mut terms: Vec<String> = items.iter().map(|(text, _)| text.clone()).collect();
+    terms[index] = instead;
+    let href = writer.query.with_terms(writer.request, &terms);
 
     let matching = alerts.iter().filter(|alert| alert.labels().get(name) == Some(value)).count();
     Some((Html::of(LabelLink { name, value, href: &href }), number(matching)))

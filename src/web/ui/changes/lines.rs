@@ -143,7 +143,9 @@ impl Lines {
             } else {
                 (name.trim().to_owned(), value.to_owned())
             };
-            Line::new(on.contains(&&*index), op.unwrap_or(MatchOp::Equal), &name, &value)
+            // A line that was added and has stayed empty is no matcher.
+            let is_empty = name.is_empty() && value.is_empty();
+            Line::new(on.contains(&&*index) && !is_empty, op.unwrap_or(MatchOp::Equal), &name, &value)
         });
         let lines = Lines(lines.collect()).widened();
         if pairs.has("preset") { lines.without_preset() } else { lines }

@@ -2,7 +2,7 @@
 //!
 //! No silence names its predecessor. But an edit that needs a new id ends the old silence and creates the new one at
 //! the same instant, and a copy by Undo or a take-over is newer and covers the same. A pending silence loses
-//! that instant when it is changed again, and is then not found.
+//! that instant when it is changed again, and is then found by its author and the start that the old button carries.
 
 use std::sync::Arc;
 
@@ -19,6 +19,7 @@ use crate::{
             address::escaped,
             context::Context,
             html::{bdi, html},
+            shared::former,
         },
     },
 };
@@ -49,8 +50,16 @@ pub fn replacement(cx: &Context<'_>, silences: &Silences, old: &Arc<Silence>) ->
             is_equal && is_live(other) && other.updated_at >= current.updated_at
         };
 
-        current =
-            all.iter().filter(is_edit).min_by_key(|other| other.starts_at).or_else(|| all.iter().find(is_copy))?;
+        let planned = former::shown(cx.request, current.id.as_str()).filter(|shown| shown.starts_at > current.ends_at);
+        let keeps_plan = |other: &&Arc<Silence>| {
+            let has_start = planned.is_some_and(|plan| plan.starts_at.timestamp() == other.starts_at.timestamp());
+            let is_later = other.updated_at >= current.updated_at;
+            has_start && is_later && is_live(other) && other.created_by == current.created_by
+        };
+
+        current = (all.iter().filter(is_edit).min_by_key(|other| other.starts_at))
+            .or_else(|| all.iter().find(is_copy))
+            .or_else(|| all.iter().find(keeps_plan))?;
         if is_live(current) {
             return Some(Arc::clone(current));
         }

@@ -63,6 +63,7 @@ struct AcknowledgePage {
     is_later: bool,
     needs_later: bool,
     needs_name: bool,
+    note: String,
     action: String,
     cancel: String,
 }
@@ -231,6 +232,11 @@ fn confirmation_page(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert],
         warnings.push(Html::of(Shown(&text)));
     }
 
+    let needs_name = author(request).is_none();
+    if needs_name && request.form.has("author") {
+        warnings.push(html!("<b>Your name is missing.</b>"));
+    }
+
     let needs_later = own.len() > NAMED_MAX;
     let mut action = request.to("silences/acknowledge");
     if needs_later {
@@ -263,7 +269,8 @@ fn confirmation_page(cx: &Context<'_>, target: &Pairs, selected: &[&ShownAlert],
         dropped: selection::on_any(&later, shown),
         is_later: target.has("later"),
         needs_later,
-        needs_name: author(request).is_none(),
+        needs_name,
+        note: request.form.text("note").unwrap_or_default().to_owned(),
         action: action.with("back", &request.back_field()).build(),
         cancel: request.back_or("alerts"),
     };

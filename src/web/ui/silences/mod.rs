@@ -59,6 +59,7 @@ struct SilencesPage {
     repeated: Vec<SilenceView>,
     silences: Vec<SilenceView>,
     foot: String,
+    previous: Option<String>,
     next: Option<String>,
     may_write: bool,
     new: String,
@@ -149,6 +150,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     kept.push(("state", state.as_str().to_owned()));
 
     let end = skip + shown.len();
+    let page_from = |skip: usize| url_for(state).with("skip", &skip.to_string()).build();
     let page = SilencesPage {
         layout: cx.layout(Tab::Silences, "Silences"),
         states,
@@ -166,7 +168,8 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
             number(shown.len()),
             count(total, &format!("{} silence", state.as_str()), &format!("{} silences", state.as_str()))
         ),
-        next: (end < total).then(|| url_for(state).with("skip", &end.to_string()).build()),
+        previous: (skip > 0).then(|| page_from(skip.saturating_sub(PAGE))),
+        next: (end < total).then(|| page_from(end)),
         silences: shown,
         may_write: request.may_write(),
         new: request.to("silences/new").build(),

@@ -101,7 +101,7 @@ impl SilenceView {
         let schedule = if state == State::Pending { silence.schedule() } else { None };
 
         // Drop the prefix that marks an acknowledgement or a schedule, because `timing` describes it.
-        let note = if is_acknowledged { silence.acknowledgement() } else { schedule.map(|(_, text)| text) };
+        let note = if is_acknowledged { silence.acknowledgement() } else { silence.schedule().map(|(_, text)| text) };
         let comment = note.unwrap_or_else(|| silence.free_text());
 
         let (matchers, folded) = split_matchers(silence);

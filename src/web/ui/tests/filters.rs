@@ -124,3 +124,13 @@ async fn an_empty_list_or_wall_says_how_to_quote_a_value() {
     let wall = page("/alerts?wall=1&", &["dc=eu west"]).await;
     assert!(wall.contains("may need quotes") && !wall.contains("Nothing is firing"), "only a heartbeat matches");
 }
+
+#[tokio::test]
+async fn a_corrected_typo_keeps_the_view_and_the_receiver() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A"), ("team", "web")]]).await;
+
+    let page = browser.page("/alerts?filter=team%3Dwbe&view=flat&receiver=team-web").await;
+    let link = links(page.split_once("Did you mean").unwrap().1).remove(0);
+    assert!(link.contains("view=flat") && link.contains("receiver=team-web") && !link.contains("wbe"), "{link}");
+}
