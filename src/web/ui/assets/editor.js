@@ -39,7 +39,7 @@ function offerLastValues(form) {
   });
   form.addEventListener('submit', () => {
     store.set('carillonComment', comment.value);
-    if (author.value !== author.defaultValue) store.set('defaultCreator', author.value);
+    if (author.value !== author.defaultValue && (!$('#own-name').value || form.elements.me.checked)) store.set('defaultCreator', author.value);
   });
 }
 
@@ -80,119 +80,16 @@ function keepPreviewCurrent(form) {
   function schedule() {
     // A response that is on its way describes the form before this input.
     latest++;
+    $('#preview').ariaBusy = 'true';
     clearTimeout(timer);
     timer = setTimeout(update, 100);
   }
   form.addEventListener('input', schedule);
-  addEventListener('pageshow', ({ persisted }) => { if (persisted) schedule(); });
 }
-
-const lineFields = line => ['n', 'o', 'v'].map(name => $(`[name=${name}]`, line));
 
 function showLine(line) {
   const [name, operator, value] = lineFields(line).map(field => field.value);
   $('.lb .l', line).textContent = name + operator + (value === value.trim() ? value : `"${value}"`);
-}
-
-// Keeps the input in the tab's history, for Back, a reload and a restored tab. The browser's own memory would lose added
-// lines, and would change the fields behind the preview's back.
-function keepDraft(form) {
-  let timer;
-  function save(event) {
-    clearTimeout(timer);
-    const draft = String(new URLSearchParams(new FormData(form)));
-    history.replaceState({ draft, isSent: event?.type === 'submit' }, '', url());
-  }
-  // Back requests the URL of a posted form with GET, which then has to name the selected alerts.
-  function url() {
-    const url = new URL(location.href);
-    // The draft has the extended end. After Back from saving it, the parameter would extend the silence once more.
-    url.searchParams.delete('extend');
-    if (!$('#errors')) return url;
-    url.searchParams.delete('each');
-    for (const { value } of $$('[name=each]', form)) url.searchParams.append('each', value);
-    return url;
-  }
-  form.autocomplete = 'off';
-  if ($('#errors')) save();
-  form.addEventListener('input', () => {
-    clearTimeout(timer);
-    timer = setTimeout(save, 150);
-  });
-  for (const type of ['change', 'submit']) form.addEventListener(type, save);
-  // A page from the browser's cache would show a saved edit as not saved yet.
-  addEventListener('pageshow', ({ persisted }) => {
-    if (persisted && history.state?.isSent && form.elements.version.value) location.reload();
-  });
-}
-
-function restoreLines(form, draft) {
-  const columns = ['n', 'o', 'v'].map(name => draft.getAll(name)), count = columns[0].length;
-  if (!count || !$('#rows')) return;
-  while ($$('#rows .mrow').length < count) addMatcherLine();
-  $$('#rows .mrow').forEach((line, index) => {
-    if (index >= count) return line.remove();
-    $('[name=on]', line).checked = draft.getAll('on').includes(String(index));
-    const fields = lineFields(line);
-    if (fields.every((field, column) => field.value === columns[column][index])) return;
-    fields.forEach((field, column) => { field.value = columns[column][index]; });
-    $('details', line).open = true;
-    showLine(line);
-  });
-  for (const mark of $$('[name=e]', form)) mark.remove();
-  for (const value of draft.getAll('e')) form.append(make('input', { type: 'hidden', name: 'e', value }));
-  if ($('#more [name=on]:checked')) $('#more').open = true;
-}
-
-function restoreAnnotations(form, draft) {
-  const rows = () => $$('.row2:has([name=an])', form), values = draft.getAll('av');
-  while (rows().length < values.length) {
-    const last = rows().pop(), row = last.cloneNode(true), suffix = `-${rows().length}`;
-    for (const field of $$('input', row)) field.previousElementSibling.htmlFor = field.id += suffix;
-    last.before(row);
-  }
-  rows().forEach((row, index) => {
-    $('[name=an]', row).value = draft.getAll('an')[index] ?? '';
-    $('[name=av]', row).value = values[index] ?? '';
-  });
-  if (values.some(Boolean)) rows()[0].closest('details').open = true;
-}
-
-// Loads the editor anew if the page that Back has led to does not fit its draft. Returns whether it does so.
-function reopenForDraft(form) {
-  if (!history.state?.draft || $('#errors')) return false;
-  const draft = new URLSearchParams(history.state.draft), url = new URL(location.href), { tz, version } = form.elements;
-  const isReplaced = history.state.isSent && draft.get('version') && !version.value;
-  if (isReplaced && !url.searchParams.has('saved')) {
-    // The server leads on to the silence that the edit has made, if there is one.
-    url.searchParams.set('saved', '1');
-    url.searchParams.set('back', draft.get('back'));
-  } else if (draft.get('tz') !== tz.value && !url.searchParams.has('tz')) {
-    // The draft's times are in the zone in which they were typed.
-    url.searchParams.set('tz', draft.get('tz'));
-  } else {
-    return false;
-  }
-  history.replaceState(history.state, '', url);
-  location.reload();
-  return true;
-}
-
-// Puts back what `keepDraft` has kept, and returns whether there was anything. With the old `version`, the server notices
-// if the silence has changed since.
-function restoreDraft(form) {
-  if (!history.state?.draft || $('#errors')) return false;
-  const draft = new URLSearchParams(history.state.draft), version = form.elements.version.value;
-  // After Back from a saved edit, the page shows that edit, and the old version would make it a conflict with itself.
-  if (history.state.isSent && version && version !== draft.get('version')) return false;
-  restoreLines(form, draft);
-  restoreAnnotations(form, draft);
-  for (const box of $$('[name=d], [name=repeat], [name=sure]', form)) box.checked = draft.get(box.name) === box.value;
-  const names = ['back', 'version', 'comment', 'author', 'for', 'sa', ...draft.get('d') === 'x' ? ['ea'] : []];
-  for (const field of names.map(name => form.elements[name])) {
-    if (field && draft.has(field.name)) field.value = draft.get(field.name);
-  }
-  return true;
 }
 
 // Editing a matcher line ticks it, and editing the end selects the duration "exact".
@@ -208,11 +105,11 @@ function selectEditedField({ target }) {
 // Unticks the lines that exclude further labels when `alertname` is unticked, and ticks them again with it. Alerts of
 // other names have other labels.
 function widenWithName(form) {
-  const exact = $('[data-exact]', form);
-  if (!exact) return;
   const field = (box, name) => $(`[name=${name}]`, box.closest('.mrow')).value;
   let dropped = [];
   function follow({ target }) {
+    const exact = $('[data-exact]', form);
+    if (!exact) return;
     const boxes = $$('[name=on]', form), names = boxes.filter(box => field(box, 'n') === 'alertname');
     exact.disabled = names.length > 0 && !names.some(box => box.checked);
     const isNameEdited = target?.matches('[name=o], [name=v]') && field(target, 'n') === 'alertname';
@@ -268,7 +165,7 @@ function keepOneLength(form) {
 // does not follow the start, and comes back when "exact" is chosen again.
 function keepEndCurrent(form) {
   const { sa: start, ea: end } = form.elements;
-  let length = $('[name=d]:checked')?.dataset ?? {}, computed = $('[name=d][value=x]').checked ? null : end.defaultValue;
+  let length = $('[name=d]:checked')?.dataset ?? {}, computed = $('[name=d][value=x]').checked ? null : end.value;
   let own = computed === null ? end.value : null;
   // Only the server parses a typed duration. `before` keeps the earlier end, to restore it when the field is emptied.
   let before = null;
@@ -302,39 +199,10 @@ function keepEndCurrent(form) {
   });
 }
 
-// Adds the comment and the duration to the links of the scopes that load another form, so that they are not lost.
-function carryInputToScopes(form) {
-  form.addEventListener('input', () => {
-    const minutes = Number($('[name=d]:checked')?.dataset.minutes);
-    for (const scope of $$('.scopes a:not([data-ticks])')) {
-      const url = new URL(scope.href);
-      url.searchParams.set('comment', form.elements.comment.value);
-      url.searchParams.set('for', minutes ? `${minutes}m` : $('#for').value);
-      scope.href = url;
-    }
-  });
-}
-
-// Ticks the lines of a scope in place, because following its link would lose what was typed.
-function switchScopesInPlace(form) {
-  for (const scope of $$('[data-ticks]')) {
-    scope.addEventListener('click', event => {
-      event.preventDefault();
-      for (const box of $$('[name=on]', form)) box.checked = scope.dataset.ticks.split(' ').includes(box.value);
-      if ($('#more [name=on]:checked')) $('#more').open = true;
-      form.dispatchEvent(new Event('input'));
-      if (!form.elements.comment.value) form.elements.comment.focus();
-    });
-    form.addEventListener('input', () => {
-      const ticks = $$('[name=on]:checked', form).map(box => box.value).join(' ');
-      scope.setAttribute('aria-current', String(scope.dataset.ticks === ticks));
-    });
-  }
-}
-
 function addMatcherLine() {
   const lines = $$('#rows .mrow'), line = lines[0].cloneNode(true), id = `m-${lines.length}`;
   $('[data-escaped]', line)?.remove();
+  $('[name=on]', line).removeAttribute('data-exact');
   for (const field of $$('.f input', line)) {
     field.value = '';
     field.removeAttribute('aria-invalid');
@@ -361,14 +229,16 @@ function setUpEditor(form) {
   widenWithName(form);
   keepOneLength(form);
   keepEndCurrent(form);
-  carryInputToScopes(form);
-  switchScopesInPlace(form);
+  offerScopes(form);
+  form.addEventListener('input', () => drawFromFields(form));
+  drawFromFields(form);
   keepPreviewCurrent(form);
   suggestLabels(form);
-  for (const button of $$('[data-addrow]')) {
-    button.hidden = false;
-    button.addEventListener('click', () => $('[name=n]', addMatcherLine()).focus());
-  }
+  form.addEventListener('click', ({ target }) => {
+    if (!target.matches('[data-addrow]')) return;
+    $('[name=n]', addMatcherLine()).focus();
+    for (const type of ['input', 'change']) form.dispatchEvent(new Event(type));
+  });
   keepDraft(form);
   if (isRestored) form.dispatchEvent(new Event('input'));
 }

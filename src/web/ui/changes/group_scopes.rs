@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{
     lines::{Lines, alternatives},
-    selection::{LOCATION_LABELS, SELECTED_MAX, Scope, limit_to_rights, matched, on_any, value},
+    selection::{Coverage, LOCATION_LABELS, SELECTED_MAX, Scope, exact_lines, limit_to_rights, matched, on_any, value},
 };
 use crate::web::ui::{
     context::Context,
@@ -27,10 +27,7 @@ pub struct GroupScopes<'s> {
     /// The alerts to silence: those that the list of alerts showed in this group. If the user has the right to silence
     /// only some of them, only those are included.
     pub alerts: Vec<&'s ShownAlert>,
-    /// The matchers with which the silence editor starts. `None` if exactly `alerts` are to be silenced, which is the
-    /// default; the caller then builds the matchers. A group with more than [`SELECTED_MAX`] alerts has no default, and
-    /// its matchers are blank until the user chooses one of `scopes`.
-    pub lines: Option<Lines>,
+    /// In a group with more than [`SELECTED_MAX`] alerts, none is chosen by default.
     pub scopes: Vec<Scope>,
     pub lead: Html,
 }
@@ -58,7 +55,7 @@ impl<'s> GroupScopes<'s> {
 
         let mut choices = Vec::new();
         if alerts.len() <= SELECTED_MAX {
-            choices.push(("alerts", "Only these alerts", alerts.len(), None));
+            choices.push(("alerts", "Only these alerts", alerts.len(), exact_lines(cx.snapshot, &alerts)));
         }
         let is_wider = whole.chosen().next().is_some() && whole != similar;
         choices.push(("similar", &similar_text, similar_count, Some(similar)));
@@ -72,34 +69,34 @@ impl<'s> GroupScopes<'s> {
 
         let editor = query.fragment(request, "silences/new").with("from", from).with("back", &request.back_field());
         let editor = only.iter().fold(editor, |to, ids| to.with("only", ids));
-        let scopes = choices.iter().enumerate().map(|(index, (id, text, n, _))| Scope {
-            text: format!("{text} ({})", count(*n, "alert", "alerts")),
+        let scopes = choices.into_iter().enumerate().map(|(index, (id, text, n, lines))| Scope {
+            text: format!("{text} ({})", count(n, "alert", "alerts")),
             href: editor.clone().with("scope", id).build(),
-            ticks: None,
             is_chosen: Some(index) == chosen,
+            coverage: Coverage::of(cx, lines, &alerts),
+            warning: warning(n.saturating_sub(alerts.len())),
         });
         let scopes = scopes.collect();
 
         let mut lead = html!("From the group <b>{}</b>.", group_name(&group, &LabelChooser::default()));
-        let Some((.., n, lines)) = chosen.and_then(|index| choices.into_iter().nth(index)) else {
+        if chosen.is_none() {
             push_html!(
                 lead,
                 " It has more than {} alerts, too many to silence one by one. Choose a wider silence, or go back \
                  and filter the list.",
                 SELECTED_MAX
             );
-            return Some(GroupScopes { alerts, lines: Some(Lines::blank()), scopes, lead });
-        };
-        if n > alerts.len() {
-            let others = count(n - alerts.len(), "alert", "alerts");
-            push_html!(
-                lead,
-                " <b class=\"crit\">This choice also silences {} that the group did not show.</b>",
-                others
-            );
         }
-        Some(GroupScopes { alerts, lines, scopes, lead })
+        Some(GroupScopes { alerts, scopes, lead })
     }
+}
+
+/// The warning of a scope that silences `others` alerts beyond the group's. Empty for none.
+fn warning(others: usize) -> String {
+    if others == 0 {
+        return String::new();
+    }
+    format!("This choice also silences {} that the group did not show.", count(others, "alert", "alerts"))
 }
 
 /// Returns the group `id` of the list of alerts, reduced to the alerts to be silenced. `only`, if given, lists the ids

@@ -30,10 +30,32 @@ pub struct Scope {
     pub text: String,
     /// The URL of the editor with this scope chosen.
     pub href: String,
-    /// The matchers that this button ticks in the editor, as indices separated by spaces. With them the page's script
-    /// applies the choice without a reload. `None` if the choice needs a different form.
-    pub ticks: Option<String>,
     pub is_chosen: bool,
+    pub coverage: Coverage,
+    /// A sentence on the further alerts that this choice silences, or empty.
+    pub warning: String,
+}
+
+/// What a scope puts into the editor.
+#[derive(Clone, Default)]
+pub struct Coverage {
+    pub lines: Lines,
+    /// The alerts that get a silence each, if no common one matches only them. There are no `lines` then.
+    pub each: Vec<Fingerprint>,
+}
+
+impl Coverage {
+    /// The `lines`, narrowed to the user's rights. Without any, a silence for each of `alerts`.
+    pub fn of(cx: &Context<'_>, lines: Option<Lines>, alerts: &[&ShownAlert]) -> Self {
+        let Some(mut lines) = lines else {
+            return Coverage {
+                each: alerts.iter().map(|alert| alert.entry.fingerprint()).collect(),
+                ..Self::default()
+            };
+        };
+        limit_to_rights(cx, &mut lines);
+        Coverage { lines, each: Vec::new() }
+    }
 }
 
 /// The valid fingerprints among `texts`, each once.
@@ -141,9 +163,9 @@ fn compiled<'l>(cx: &Context<'_>, lines: impl Iterator<Item = &'l Line>) -> Vec<
     lines.filter_map(|line| line.compile(cx.mode, &mut budget).ok()).collect()
 }
 
-/// Returns the choices of how widely to silence the `selected` alerts, narrowest first. Also returns the matchers of
-/// the choice in the query parameter `scope`, or `None` if each alert needs a silence of its own.
-pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option<Lines>) {
+/// Returns the choices of how widely to silence the `selected` alerts, narrowest first. The query parameter `scope`
+/// names the chosen one.
+pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Scope> {
     let request = cx.request;
     let values = values_by_name(selected);
     let exact = exact_lines(cx.snapshot, selected);
@@ -173,7 +195,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     let anywhere = only(|name| !LOCATION_LABELS.contains(&name));
     let is_narrower = anywhere.chosen().next().is_some() && named.as_ref().is_none_or(|(_, lines)| *lines != anywhere);
 
-    let mut choices = vec![("alert", alone.to_owned(), exact.clone())];
+    let mut choices = vec![("alert", alone.to_owned(), exact)];
     if let Some(dropped) = on_any(&anywhere, selected)
         && is_narrower
         && !mixes_values(selected)
@@ -187,17 +209,17 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> (Vec<Scope>, Option
     let editor =
         ids.fold(request.to("silences/new"), |to, id| to.with("from", &id)).with("back", &request.back_field());
 
-    let scopes = choices.iter().enumerate().map(|(index, (id, text, lines))| {
+    let scopes = choices.into_iter().enumerate().map(|(index, (id, text, lines))| {
         let matching = lines.as_ref().map_or(selected.len(), |lines| matched(cx, lines.chosen()));
-        let ticked = lines.iter().flat_map(|lines| &lines.0).enumerate().filter(|(_, line)| line.on);
         Scope {
-            text: format!("{} ({})", shown_text(text), count(matching, "alert", "alerts")),
+            text: format!("{} ({})", shown_text(&text), count(matching, "alert", "alerts")),
             href: editor.clone().with("scope", id).build(),
-            ticks: exact.is_some().then(|| ticked.map(|(at, _)| at.to_string()).collect::<Vec<_>>().join(" ")),
             is_chosen: index == chosen,
+            coverage: Coverage::of(cx, lines, selected),
+            warning: String::new(),
         }
     });
-    (scopes.collect(), choices.into_iter().nth(chosen).and_then(|(.., lines)| lines))
+    scopes.collect()
 }
 
 /// Returns a phrase such as `on any node or pod`, which names the labels of `alerts` that no ticked matcher in `lines`

@@ -1,6 +1,6 @@
 //! The fields of the silence editor: their defaults, and turning them into a draft. The matchers are in `lines`.
 
-use chrono::{Datelike as _, TimeDelta, Weekday};
+use chrono::{Datelike as _, NaiveDateTime, TimeDelta, Weekday};
 
 use super::{
     duration,
@@ -20,7 +20,8 @@ use crate::{
         changes::{
             group_scopes::GroupScopes,
             lines::Lines,
-            selection::{self, SELECTED_MAX, Scope},
+            selection::{self, Coverage, SELECTED_MAX, Scope},
+            twins::Fixed,
         },
         context::Context,
         html::{self, Html, Shown, html},
@@ -60,6 +61,8 @@ pub struct Form {
     /// The comment as the user edits it. The stored comment of a repeating silence also has its schedule in front.
     pub comment: String,
     pub author: String,
+    /// Whether the user has said that `author` is their own name, in place of the one that the browser remembers.
+    pub is_own_name: bool,
     pub annotations: Vec<(String, String)>,
     /// Whether the user has confirmed a silence that matches everything.
     pub sure: bool,
@@ -105,6 +108,7 @@ impl Form {
             repeat: Repeat::parse(&text("repeat")),
             comment: text("comment"),
             author: request.user.name.clone().unwrap_or_else(|| text("author")),
+            is_own_name: pairs.has("me"),
             annotations: annotations.filter(|(name, value)| !name.is_empty() || !value.is_empty()).collect(),
             sure: pairs.has("sure"),
             version: text("version"),
@@ -132,6 +136,7 @@ impl Form {
             repeat: Repeat::Never,
             comment: request.query.text("comment").unwrap_or_default().to_owned(),
             author: request.user.name.clone().or_else(|| request.author.clone()).unwrap_or_default(),
+            is_own_name: false,
             annotations: Vec::new(),
             sure: false,
             version: String::new(),
@@ -147,13 +152,9 @@ impl Form {
     /// A new form for the alerts, the group or the filter in the URL.
     pub fn from_query(cx: &Context<'_>) -> Self {
         let Context { request, snapshot, .. } = *cx;
-        let mut form = Form::new(request, Lines::default());
+        let mut form = Form::new(request, Lines::blank());
         if let Some(group) = GroupScopes::of(cx) {
-            match group.lines.or_else(|| selection::exact_lines(snapshot, &group.alerts)) {
-                Some(lines) => form.lines = lines,
-                None => form.each = group.alerts.iter().map(|alert| alert.entry.fingerprint()).collect(),
-            }
-            return Form { scopes: group.scopes, lead: group.lead, ..form };
+            return Form { lead: group.lead, ..form }.with_scopes(group.scopes);
         }
 
         let ids = selection::fingerprints(request.query.all("from").chain(request.query.all("pick")));
@@ -161,28 +162,31 @@ impl Form {
         let source = match *selected {
             [] => {
                 (form.lines, form.lead) = Lines::from_query(cx);
+                selection::limit_to_rights(cx, &mut form.lines);
                 return form;
             }
             [alert] => html!("<b><bdi>{}</bdi></b>", Shown(&alert_summary(alert.labels()))),
             _ => html!("{} selected alerts", selected.len()),
         };
 
-        let (scopes, lines) = selection::scopes(cx, &selected);
-        form.scopes = scopes;
-        match lines {
-            Some(lines) => {
-                form.lines = lines;
-                form.lead = html!("From {}. Untick a line to silence more.", source);
-            }
-            None => form.each = selected.iter().map(|alert| alert.entry.fingerprint()).collect(),
-        }
+        let scopes = selection::scopes(cx, &selected);
+        let have_lines = scopes.iter().all(|scope| scope.coverage.each.is_empty());
+        form.lead = html!("From {}.{}", source, if have_lines { " Untick a line to silence more." } else { "" });
 
         if request.query.all("pick").count() > SELECTED_MAX {
             let text =
                 format!("Only the first {SELECTED_MAX} selected alerts are silenced. For more, silence their group.");
             form.lead = html!("<b class=\"crit\">{}</b>", text);
         }
-        form
+        form.with_scopes(scopes)
+    }
+
+    /// Returns the form with `scopes`, and with the matchers of the chosen one.
+    fn with_scopes(mut self, scopes: Vec<Scope>) -> Self {
+        if let Some(chosen) = scopes.iter().find(|scope| scope.is_chosen) {
+            Coverage { lines: self.lines, each: self.each } = chosen.coverage.clone();
+        }
+        Form { scopes, ..self }
     }
 
     /// Whether the editor must first ask how widely to silence, because a group has too many alerts to silence one by
@@ -194,6 +198,27 @@ impl Form {
     /// Whether the field of the end counts, and not a duration.
     pub fn has_exact_end(&self) -> bool {
         self.length == "x" && self.typed.is_empty()
+    }
+
+    /// Whether the end follows from the start, by a preset or a typed duration.
+    fn has_duration(&self) -> bool {
+        !self.typed.is_empty() || LENGTHS.iter().any(|(value, ..)| *value == self.length)
+    }
+
+    /// Which of the silence's times would be the same if the form were saved later.
+    pub fn fixed(&self, time: &LocalTime, subject: &Subject) -> Fixed {
+        let start = self.start(time, subject.silence()).ok().flatten();
+        let is_planned = start.is_some_and(|start| start > time.now || self.defines_series());
+        let has_schedule =
+            self.repeat == Repeat::Unchanged || !matches!(Schedule::parse(self.comment.trim()), Ok(None));
+
+        if is_planned || has_schedule {
+            Fixed::StartAndEnd
+        } else if self.has_duration() {
+            Fixed::Length
+        } else {
+            Fixed::End
+        }
     }
 
     pub fn selected<'s>(&self, snapshot: &'s Snapshot) -> Vec<&'s ShownAlert> {
@@ -229,7 +254,8 @@ impl Form {
         let time = &cx.request.time;
         let start = self.start(time, subject.silence()).ok().flatten();
         if let Ok(end) = self.end(time, start, subject.silence()) {
-            preview.end_field = time.field(end);
+            let (_, end) = self.on_wall_clock(time, start.unwrap_or(time.now), end);
+            preview.end_field = time.field(time.moment_of(end));
         }
         // On a phone the preview is off the screen, so the error is also shown below the times and beside the button.
         let says_so = times.end.is_some_and(|end| end <= time.now) && !self.defines_series();
@@ -378,6 +404,16 @@ impl Form {
         self.repeat.uses_times() && matches!(Schedule::parse(self.comment.trim()), Ok(None))
     }
 
+    /// Returns `start` and `end` in the user's zone. The duration of a series counts on the wall clock, or a change of
+    /// the clocks in its first window would go into all the others.
+    fn on_wall_clock(&self, time: &LocalTime, start: Time, end: Time) -> (NaiveDateTime, NaiveDateTime) {
+        let from = time.local(start);
+        if self.defines_series() && self.has_duration() {
+            return (from, from.checked_add_signed(end - start).unwrap_or(from));
+        }
+        (from, time.local(end))
+    }
+
     /// Returns the start of the silence, or `None` for now. `subject` is the edited silence, whose start cannot change
     /// once it has begun.
     fn start(&self, time: &LocalTime, subject: Option<&Silence>) -> Result<Option<Time>, Html> {
@@ -459,7 +495,10 @@ impl Form {
             _ if start.is_some_and(|start| start >= end) => Err(html!("<b>It would end before it begins.</b>")),
             // A schedule that is typed into the comment takes precedence.
             Ok(Some((typed, _))) => Ok(Some(typed)),
-            Ok(None) => self.repeat.schedule(time, (start.unwrap_or(time.now), end), subject.schedule()),
+            Ok(None) => {
+                let window = self.on_wall_clock(time, start.unwrap_or(time.now), end);
+                self.repeat.schedule(time, window, subject.schedule())
+            }
             Err(error) => Err(repeat::invalid(&error)),
         };
         match schedule {

@@ -27,8 +27,10 @@ use super::{
     address::escaped,
     changes::{
         done::{self, Change},
+        lines::Lines,
         saving::{self, refusal, stale_form},
-        selection, twins,
+        selection,
+        twins::{self, Fixed},
     },
     context::Context,
     html::{self, Html, html, push_html},
@@ -65,8 +67,21 @@ struct EditorPage {
     needs_confirmation: bool,
     button: &'static str,
     is_new: bool,
-    /// The labels of each selected alert, if every one of them is to get a silence of its own.
-    selected: Vec<Vec<Html>>,
+    /// The name that the browser remembers. Empty if there is none, or if the login gives the name.
+    own_name: String,
+    matchers: Html,
+    /// The matchers of each of the form's scopes, which the script puts in the place of the form's.
+    scope_matchers: Vec<Html>,
+}
+
+/// The part of the form that says what is silenced.
+#[derive(Template)]
+#[template(path = "editor_lines.html")]
+struct Matchers<'f> {
+    lines: &'f Lines,
+    /// The selected alerts with their labels, if every one of them is to get a silence of its own.
+    each: Vec<(Fingerprint, Vec<Html>)>,
+    is_new: bool,
 }
 
 #[derive(Template)]
@@ -96,11 +111,7 @@ pub fn page(cx: &Context<'_>, silences: &Silences, dispatcher: &Dispatcher, id: 
     // Without JavaScript, Preview requests this page again with the form's fields in the URL.
     let form = match &subject {
         _ if request.query.has("n") || request.query.has("each") => Form::read(&request.query, request),
-        Subject::New => {
-            let mut form = Form::from_query(cx);
-            selection::limit_to_rights(cx, &mut form.lines);
-            form
-        }
+        Subject::New => Form::from_query(cx),
         Subject::Edit(silence) | Subject::Running(silence, _) => {
             let mut form = Form::of(request, &subject, silence);
             form.version = conflict::version(&form);
@@ -137,6 +148,12 @@ fn form_page(
     let starts_fixed =
         subject.silence().filter(|old| old.starts_at <= time.now).map(|old| Html::of(time.clock(old.starts_at)));
 
+    let is_new = subject.silence().is_none();
+    let matchers = |lines: &Lines, each: &[Fingerprint]| {
+        let each = each.iter().map(|id| (*id, cx.snapshot.find(*id).map(labels).unwrap_or_default())).collect();
+        Html::render(&Matchers { lines, each, is_new })
+    };
+
     let page = EditorPage {
         layout: cx.layout(Tab::Silences, title),
         title,
@@ -156,8 +173,10 @@ fn form_page(
         preview,
         errors,
         button: if form.each.len() > 1 { "Create silences" } else { button },
-        selected: form.selected(cx.snapshot).into_iter().map(labels).collect(),
-        is_new: subject.silence().is_none(),
+        is_new,
+        own_name: if request.user.name.is_none() { request.author.clone().unwrap_or_default() } else { String::new() },
+        matchers: matchers(&form.lines, &form.each),
+        scope_matchers: form.scopes.iter().map(|scope| matchers(&scope.coverage.lines, &scope.coverage.each)).collect(),
         form,
     };
     render(status, &page)
@@ -225,9 +244,10 @@ pub async fn save(
     }
 
     let selected = form.each.len();
+    let fixed = form.fixed(&request.time, &subject);
     let saved = if !form.each.is_empty() {
-        save_each(cx, silences, &draft, &mut form.each, &key).await
-    } else if let Some(twin) = twins::find(silences, &draft, request.time.now) {
+        save_each(cx, silences, &draft, fixed, &mut form.each, &key).await
+    } else if let Some(twin) = twins::find(silences, &draft, fixed, request.time.now) {
         if subject.silence().is_some() {
             return form_page(cx, dispatcher, &subject, form, vec![equals_another(cx, &twin)], StatusCode::CONFLICT);
         }
@@ -258,14 +278,15 @@ fn equals_another(cx: &Context<'_>, twin: &Silence) -> Html {
     )
 }
 
-/// Redirects to the page that confirms `change`, and remembers the form's author.
+/// Redirects to the page that confirms `change`, and remembers the user's name.
 fn confirmation(cx: &Context<'_>, subject: &Subject, form: &Form, change: Change, ids: &[SilenceId]) -> Answer {
     let mut answer = see_other(&done::confirmation_url(cx.request, change, ids).build());
 
-    // Editing a colleague's silence must not make that colleague the author of the next one.
+    // A silence that is edited or saved for a colleague must not make that colleague the author of the next one.
     let former = subject.silence().map(|old| &*old.created_by);
     let author = untouched::line(&form.author, former);
-    if former != Some(&*author) {
+    let is_first_name = cx.request.author.is_none() && former != Some(&*author);
+    if is_first_name || form.is_own_name {
         saving::remember_author(cx.request, &author, &mut answer);
     }
     answer
@@ -295,6 +316,7 @@ async fn save_each(
     cx: &Context<'_>,
     silences: &Silences,
     draft: &Draft,
+    fixed: Fixed,
     alerts: &mut Vec<Fingerprint>,
     key: &str,
 ) -> Result<(Change, Vec<SilenceId>), SetError> {
@@ -307,7 +329,7 @@ async fn save_each(
         let lines = cx.snapshot.find(*id).and_then(|alert| selection::allowed_exact_lines(cx, &[alert]));
         let draft = Draft { id: None, matchers: lines.unwrap_or_default().matchers(), ..draft.clone() };
         let key = format!("{key} {id}");
-        match twins::find(silences, &draft, cx.request.time.now) {
+        match twins::find(silences, &draft, fixed, cx.request.time.now) {
             Some(twin) if silences.created_for(&key).is_none() => existing.push(twin.id.clone()),
             _ => created.extend(saving::set(silences, draft, &cx.request.user, &key).await?),
         }

@@ -3,7 +3,6 @@
 use chrono::{Datelike as _, NaiveDateTime, TimeDelta, Timelike as _};
 
 use crate::{
-    base::clock::Time,
     state::silence::{Days, Schedule, ScheduleError},
     web::ui::{
         html::{Html, Shown, html},
@@ -52,11 +51,11 @@ impl Repeat {
     pub fn schedule(
         self,
         time: &LocalTime,
-        (start, end): (Time, Time),
+        (start, end): (NaiveDateTime, NaiveDateTime),
         old: Option<Schedule>,
     ) -> Result<Option<Schedule>, Html> {
-        let from = whole_minute(time.local(start));
-        let to = whole_minute(time.local(end));
+        let from = whole_minute(start);
+        let to = whole_minute(end);
         let days = match self {
             Repeat::Never => return Ok(None),
             Repeat::Unchanged => return Ok(old),
@@ -94,7 +93,7 @@ mod tests {
     fn start_and_end_become_a_schedule_in_the_users_zone() {
         // Sunday in UTC, Monday 06:00 in Vietnam.
         let time = LocalTime::new("2026-11-22T23:00:30Z".parse().unwrap(), Some("Asia/Ho_Chi_Minh"));
-        let at = |hours| time.now + TimeDelta::hours(hours);
+        let at = |hours| time.local(time.now + TimeDelta::hours(hours));
 
         for (repeat, start, end, expected) in [
             (Repeat::Weekly, 0, 2, "monday 06:00-08:00 Asia/Ho_Chi_Minh"),

@@ -95,6 +95,7 @@ async fn editing_a_colleagues_silence_does_not_change_the_remembered_author() {
     let browser = Browser::new();
     save(&browser, NEW, &[("author", "kofi")]).await;
     let id = browser.api.silences.all()[0].id.clone();
+    browser.cookies.borrow_mut().retain(|(name, _)| name != "carillon_author");
     save(&browser, NEW, &[MIRA]).await;
 
     assert_eq!(save(&browser, &format!("/silences/{id}/edit"), &[]).await.status, 303);

@@ -287,7 +287,7 @@ async fn a_form_that_is_loaded_and_saved_again_makes_no_twin() {
 async fn a_silence_that_differs_or_comes_later_is_no_twin() {
     let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
     create(&browser, &[]).await;
-    let differences = [("author", "kofi"), ("comment", "other"), ("v", "B"), ("for", "125m"), ("repeat", "daily")];
+    let differences = [("author", "kofi"), ("comment", "other"), ("v", "B"), ("for", "121m"), ("repeat", "daily")];
     for change in differences {
         let before = unexpired(&browser).len();
         create(&browser, &[change]).await;
@@ -300,6 +300,105 @@ async fn a_silence_that_differs_or_comes_later_is_no_twin() {
         create(&browser, &[]).await;
         assert_eq!(unexpired(&browser).len(), before + added);
     }
+}
+
+#[tokio::test]
+async fn a_small_change_makes_another_silence() {
+    let [at_ten, later] = [0, 3].map(|minutes| field(evening(&Browser::new(), 2) + TimeDelta::minutes(minutes)));
+    for (same, name, values) in [
+        (("an", "ticket"), "av", ["T-9", "T-10"]),
+        (("repeat", "never"), "for", ["5m", "9m"]),
+        (("repeat", "daily"), "for", ["5m", "9m"]),
+        (("d", "x"), "ea", [&*at_ten, &*later]),
+        (("repeat", "never"), "sa", [&*at_ten, &*later]),
+        (("repeat", "weekly"), "sa", [&*at_ten, &*later]),
+    ] {
+        let browser = Browser::new();
+        for value in values {
+            let before = unexpired(&browser).len();
+            create(&browser, &[same, (name, value)]).await;
+            assert!(unexpired(&browser).len() > before, "{same:?} {name} {value}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_same_fixed_end_is_a_twin_however_late_it_is_saved() {
+    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
+    let end = field(evening(&browser, 2));
+    for _ in 0..2 {
+        create(&browser, &[("d", "x"), ("ea", &end)]).await;
+        tokio::time::sleep(std::time::Duration::from_secs(3_600)).await;
+    }
+    only(&browser);
+}
+
+#[tokio::test]
+async fn a_silence_for_a_colleague_leaves_the_remembered_name() {
+    let browser = Browser::new();
+    let name = || browser.cookies.borrow().iter().find(|(name, _)| name == "carillon_author").unwrap().1.clone();
+    create(&browser, &[]).await;
+
+    create(&browser, &[("author", "kofi")]).await;
+    assert_eq!(name(), "mira");
+    create(&browser, &[("author", "kofi"), ("me", "1")]).await;
+    assert_eq!(name(), "kofi");
+}
+
+#[tokio::test]
+async fn a_name_of_spaces_is_refused_and_the_note_is_kept() {
+    let browser = Browser::new();
+    browser.post_labels(&[&[("alertname", "A")]]).await;
+
+    let fields = [("author", "  "), ("note", "on my way"), ("sure", "1")];
+    let page = press(&browser, "/silences/acknowledge?filter=alertname%3DA", &fields).await.text;
+    assert!(page.contains("Your name is missing") && page.contains("value=\"on my way\""), "{page}");
+}
+
+#[tokio::test]
+async fn end_finds_a_pending_silence_that_was_replaced_and_changed_again() {
+    let browser = Browser::new();
+    create(&browser, &[("sa", "2096-01-03T22:00")]).await;
+    let end = form_of(&browser.page(&format!("/silences/{}/expire", only(&browser).id)).await, "method=\"post\"");
+
+    for change in [("v", "B"), ("comment", "other")] {
+        editor_of(&browser, &only(&browser)).await.with(&[change]).send(&browser).await;
+    }
+    assert_refused_for(&end.send(&browser).await, "was replaced meanwhile", &only(&browser));
+}
+
+#[tokio::test]
+async fn a_series_keeps_its_duration_if_the_clocks_change_in_its_first_window() {
+    for (start, length, times) in [
+        ("2036-03-29T23:00", "6h", "23:00-05:00"),
+        ("2036-03-29T23:00", "3h", "23:00-02:00"),
+        ("2036-10-25T23:00", "6h", "23:00-05:00"),
+    ] {
+        let browser = Browser::new();
+        create(&browser, &[("tz", "Europe/Berlin"), ("repeat", "weekly"), ("sa", start), ("for", length)]).await;
+        assert!(only(&browser).comment.contains(times), "{}", only(&browser).comment);
+    }
+}
+
+#[tokio::test]
+async fn an_ended_series_is_listed_without_its_schedule() {
+    let browser = Browser::new();
+    create(&browser, &[("repeat", "weekly"), ("sa", "2096-01-03T22:00")]).await;
+    browser.api.silences.expire(only(&browser).id.as_str(), &Default::default()).await.unwrap();
+
+    let page = browser.page("/silences?state=expired").await;
+    assert!(page.contains("patching") && !page.contains("EVERY!"), "{page}");
+}
+
+#[tokio::test]
+async fn a_later_page_of_silences_links_to_the_one_before() {
+    let browser = Browser::new();
+    for comment in ["first", "second"] {
+        create(&browser, &[("comment", comment)]).await;
+    }
+
+    assert!(!browser.page("/silences").await.contains(">Previous<"));
+    assert!(browser.page("/silences?skip=1").await.contains("skip=0\" rel=\"prev\">Previous<"));
 }
 
 #[tokio::test]

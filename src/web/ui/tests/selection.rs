@@ -194,7 +194,8 @@ async fn a_group_silences_what_the_list_showed_unless_the_user_widens_it() {
 
         let path = group_editor(&browser, "/alerts?filter=ledger").await;
         let page = browser.page(&format!("{path}&scope={scope}")).await;
-        assert_eq!(page.contains("also silences 1 alert that the group did not show"), hidden);
+        let warning = page.split_once("id=\"wider\"").unwrap().1.split("</p>").next().unwrap();
+        assert_eq!(warning.contains("also silences 1 alert that the group did not show"), hidden);
         assert_eq!(browser.page(&path).await.contains("id=\"ed\""), size <= 200, "a form without a choice");
 
         let next = resolved("/silences/new", &submit(&browser, &page).await.location.unwrap());
