@@ -56,6 +56,8 @@ struct Surroundings {
     has_had_no_alert: bool,
     layout: Layout,
     page: Page,
+    /// The change on all pages together, if the list has several. The parameter `all` has their [`Content`].
+    all_pages: Option<Turnover>,
 }
 
 #[derive(Template)]
@@ -105,7 +107,11 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Opt
         let keeps_facets = matching.len() > FACETS_ALERTS_MAX;
         let overview = Overview::of(cx, &layout, &query, &matching, !keeps_facets);
         let has_had_no_alert = last_received_at.is_none() && snapshot.alerts.is_empty();
-        update.push(Html::render(&Surroundings { overview, keeps_facets, has_had_no_alert, layout, page }));
+        let all_pages = request.query.text("all").and_then(Content::parse).map(|content| {
+            let alerts = grouping::on_all_pages(&query, &matching);
+            content.turnover(&alerts, &alerts, 0)
+        });
+        update.push(Html::render(&Surroundings { overview, keeps_facets, has_had_no_alert, layout, page, all_pages }));
     }
 
     let text = update.to_string();

@@ -23,6 +23,7 @@ use super::{
     html::{self, Html, bdi, listing},
     layout::{Layout, Tab},
     list::{
+        content::Content,
         folding,
         grouping::{self, GroupPage, Member},
         list_query::{ListQuery, Sort, SortKey, View, parse_id},
@@ -172,7 +173,10 @@ pub fn page(
     let bounds = [("after", &query.after), ("until", &list.next), ("suppressed_until", &list.suppressed_until)];
     let bounds = bounds.into_iter().filter_map(|(name, key)| Some((name, key.as_ref()?.text())));
     let live = bounds.fold(query.fragment(request, "ui/live"), |to, (name, key)| to.with(name, &key));
-    let live = query.created.iter().fold(live, |to, id| to.with("created", id));
+    let mut live = query.created.iter().fold(live, |to, id| to.with("created", id));
+    if list.next.is_some() || query.after.is_some() {
+        live = live.with("all", &Content::of(&grouping::on_all_pages(&query, &matching), false).to_string());
+    }
 
     let page = AlertsPage {
         layout: Layout { title: format!("{}{}", overview.title, overview.scope), ..layout },

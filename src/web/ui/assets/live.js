@@ -19,7 +19,7 @@ const HEADER_PARTS = ['#standing', '[data-firing]', '[data-silences]', '#health'
 /** For each update whose new critical alerts a wall screen still names: the critical alerts before it, and until when. */
 let wallNews = [];
 
-const ROW = 'li.a, .g, tr[data-a]';
+const ROW = 'li.a, .g, tr[data-a]', FIRING = '[data-fires]:not([data-gone])';
 /** Returns the element that has the focus for a row or a group's head. */
 const lineOf = row => $('summary, .c-name a', row);
 const detailsId = details => details.id || details.parentElement.dataset.g || 'a' + details.parentElement.dataset.a;
@@ -99,7 +99,9 @@ function putRow(row, next) {
 /** Replaces the head of a group and each of its rows. The rows keep their order and their folds. */
 function putGroup(group, next) {
   for (const row of $$('.a', group)) putRow(row, next && $(`[data-a="${row.dataset.a}"]`, next));
-  if (putState(group, next)) for (const part of ['summary', '.g-acts', '.more']) putContent($(part, group), $(part, next));
+  if (!putState(group, next)) return;
+  dropNewLabels($('summary', group), $('summary', next));
+  for (const part of ['summary', '.g-acts', '.more']) putContent($(part, group), $(part, next));
 }
 
 /**
@@ -107,14 +109,14 @@ function putGroup(group, next) {
  * them fire now.
  */
 function showUnsuppressed() {
-  const firing = '[data-fires]:not([data-gone])', groups = $$('#suppressed + .gs > ' + firing).length;
+  const groups = $$('#suppressed + .gs > ' + FIRING).length;
   $('#suppressed h2')?.replaceChildren(groups ? 'Suppressed earlier' : 'Suppressed');
   $('#suppressed span')?.toggleAttribute('hidden', groups > 0);
   $('#suppressed b')?.replaceChildren(groups ? `${groups} no longer suppressed` : '');
 
   let total = groups;
   for (const label of $$('[data-suppressed]')) {
-    const fold = label.closest('details'), rows = $$(firing, fold).length;
+    const fold = label.closest('details'), rows = $$(FIRING, fold).length;
     const still = $$('.a:not([data-gone])', fold).length - rows;
     label.textContent = `${still} suppressed` + (rows ? `, ${rows} no longer` : '');
     if (rows) fold.open = true;
@@ -154,7 +156,13 @@ function putItems(update) {
   }
   $$('.rest').forEach(countFolded);
   showAges();
-  restore();
+  drawTicks();
+}
+
+/** Returns the id of the alert in a row, or of one that fires in a group. A closed group's is taken from `update`. */
+function alertOf(row, update) {
+  const own = row.matches('.g:not(.one)') ? $(FIRING, row) : $('.a', row) ?? row;
+  return own?.dataset.a ?? $(`#listed [value="${row.dataset.g}"]`, update)?.textContent;
 }
 
 /** Announces what is new and what is gone. `update` is the last one that had the list's surroundings. */
@@ -163,17 +171,23 @@ function announce(update) {
   const unseen = $$('#listed data', update).filter(item => !ids.includes(item.value));
   const sum = name => changes.reduce((total, change) => total + Number(change[name] ?? 0), 0);
   const added = (n, noun) => n && `${n} new ${noun}${n > 1 ? 's' : ''}`, counted = (n, words) => n && `${n} ${words}`;
+  const again = $$('[data-again]:not([data-gone])'), isFlat = !!$('.flat'), allPages = $('#all-pages', update)?.dataset;
+  // The alerts of a new group are not counted, so they cannot be told from those on other pages.
+  const here = unseen.length + sum('added') + again.length;
+  const elsewhere = allPages && (isFlat || !unseen.length) ? Math.max(0, allPages.added - here) : 0;
   const texts = [
-    added(unseen.length, $('.flat') ? 'alert' : 'group'),
-    added(sum('added'), 'alert'),
-    counted($$('[data-again]:not([data-gone])').length, 'fired again'),
+    !isFlat && added(unseen.length, 'group'),
+    added((isFlat ? unseen.length : sum('added')) + elsewhere, 'alert'),
+    counted(again.length, 'fired again'),
     counted(notingChanges(showUnsuppressed), 'no longer suppressed'),
     counted(sum('left'), 'gone'),
   ];
 
   const before = $('#critical'), now = $('#critical', update);
   const [critical] = [...now.children].flatMap((level, index) => addedAlerts(before.children[index], level));
-  newsButton.value = critical?.value ?? unseen[0]?.textContent ?? changes.find(change => change.newest)?.newest ?? '';
+  const newest = changes.find(change => change.newest)?.newest ?? (elsewhere ? allPages.newest : null);
+  const changed = again[0] ?? $(`#suppressed + .gs > ${FIRING}, .folded:has([data-suppressed]) ${FIRING}`);
+  newsButton.value = critical?.value ?? unseen[0]?.textContent ?? newest ?? (changed && alertOf(changed, update)) ?? '';
   showNews(newCriticalText(before, now), texts.filter(Boolean).join(', '));
 }
 
@@ -206,7 +220,7 @@ async function renewCalmList() {
   alertList.dataset.live = $('#alert-list', page).dataset.live;
   $('#critical').replaceWith($('#critical', page));
   applyFold(document);
-  restore();
+  drawTicks();
   showNews();
   if (hasRows(document)) say($('#sum h1').textContent);
   return true;
@@ -265,7 +279,8 @@ function showWallNews(update) {
 /** Updates all that surrounds the rows. Returns whether that has replaced the rows too. */
 async function putSurroundings(update) {
   const parts = [...HEADER_PARTS, '#failing', '#sum', '#facets', '#size', '#more-suppressed'];
-  notingChanges(() => parts.forEach(part => putContent($(part), $(part, update))));
+  const put = () => parts.forEach(part => putContent($(part), $(part, update)));
+  notingChanges(isWall ? put : () => holdingStill(put));
   document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
   if (!isWall) return (isCalm(document) || !!$('[data-had-no-alert]', update)) && renewCalmList();
 
@@ -310,7 +325,7 @@ async function updateList() {
       return;
     }
 
-    notingChanges(() => putItems(update));
+    notingChanges(() => holdingStill(() => putItems(update)));
     versions[index] = $('[data-version]', update).dataset.version;
     announce(surroundings);
   }
@@ -363,6 +378,7 @@ function followServer(requestUpdate) {
   function showFresh() {
     freshAt = Date.now();
     failure = null;
+    dispatchEvent(new Event('answered'));
     if (!lost.hidden) notingChanges(() => { lost.hidden = true; });
     $('[data-live-at]')?.replaceChildren('live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' }));
   }

@@ -155,7 +155,8 @@ document.addEventListener('click', ev => {
 // ---- 5. groups: their rows are fetched when they are opened ----
 async function loadRows(group) {
   if (!group.open || !group.dataset.fragment || !group.isConnected) return;
-  const placeholder = $('.more', group), slow = setTimeout(() => placeholder.append(' loading'), 400);
+  const placeholder = $('.more', group), note = $('.state', placeholder) ?? placeholder.appendChild(make('span', { className: 'state' }));
+  const slow = setTimeout(() => { note.textContent = ' loading'; }, 400);
   try {
     const loaded = $('details', await fragment(group.dataset.fragment));
     placeholder.replaceWith(...$$(':scope > :not(summary)', loaded));
@@ -163,43 +164,23 @@ async function loadRows(group) {
     delete group.dataset.fragment;
     applyFold(group);
     dispatchEvent(new Event('rowsloaded'));
-    restore();
+    drawTicks();
   } catch (error) {
-    if (error.message === '404') placeholder.replaceChildren('This group is gone.');
-    else placeholder.append(' not answered; try the link');
+    if (error.message === '404') {
+      placeholder.replaceChildren('This group is gone.');
+    } else {
+      note.textContent = ' not answered; try the link';
+      addEventListener('answered', () => queueRows(group), { once: true });
+    }
   }
   clearTimeout(slow);
 }
 // Groups load one after the other, so that "Open all" stays below the server's limit of concurrent requests.
 let rowsLoaded = Promise.resolve();
-document.addEventListener('toggle', ({ target }) => { rowsLoaded = rowsLoaded.then(() => loadRows(target)); }, true);
+const queueRows = group => { rowsLoaded = rowsLoaded.then(() => loadRows(group)); };
+document.addEventListener('toggle', ({ target }) => queueRows(target), true);
 
-// ---- 6. selection: it survives paging and updates, and a bar shows the actions for it ----
-const selbar = $('.selbar'), PICKS = 'carillon-picks' + (selbar ? location.pathname : '');
-const boxes = () => $$('.pick input, .c-pick input');
-const picks = () => new Set(JSON.parse(sessionStorage.getItem(PICKS) || '[]'));
-function selection() {
-  const chosen = picks(); if (!selbar) return chosen;
-  selbar.hidden = !chosen.size; $('#nsel').textContent = chosen.size + ' selected'; return chosen;
-}
-function restore() { const chosen = picks(); for (const b of boxes()) b.checked = chosen.has(b.value); selection(); }
-document.addEventListener('change', ev => {
-  if (!ev.target.matches('.pick input, .c-pick input')) return;
-  const chosen = picks(); ev.target.checked ? chosen.add(ev.target.value) : chosen.delete(ev.target.value);
-  sessionStorage.setItem(PICKS, JSON.stringify([...chosen].slice(-200))); selection();
-});
-if (selbar) {
-  restore();
-  const form = selbar.closest('form');
-  form.addEventListener('reset', () => { sessionStorage.removeItem(PICKS); setTimeout(restore); });
-  form.addEventListener('submit', () => {
-    const here = new Set(boxes().map(b => b.value)), name = boxes()[0]?.name || 'pick';
-    for (const v of picks()) if (!here.has(v)) form.append(make('input', { type: 'hidden', name, value: v }));
-    sessionStorage.removeItem(PICKS);
-  });
-}
-
-// ---- 7. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
+// ---- 6. copy as text: over plain HTTP there is no clipboard API, so a selection is copied ----
 async function copyText(text) {
   try { await navigator.clipboard.writeText(text); return true; } catch { /* fall back to execCommand */ }
   const field = make('textarea', { className: 'sr', value: text }), from = document.activeElement;
@@ -229,12 +210,10 @@ function setUpCopy(button) {
 }
 $$('[data-copy]').forEach(setUpCopy);
 
-// ---- 8. keyboard ----
+// ---- 7. keyboard ----
 const keysOff = () => store.get('carillonKeys') === 'off';
 const keys = $('#keys-on');
 if (keys) { keys.closest('[hidden]')?.removeAttribute('hidden'); keys.checked = !keysOff(); keys.addEventListener('change', () => store.set('carillonKeys', keys.checked ? 'on' : 'off')); }
-const rows = () => $$('.a summary, .g > details > summary, .folded > summary, .flat tbody .c-name a, .sil a').filter(el => el.checkVisibility?.() ?? el.offsetParent);
-const step = d => { const r = rows(), i = r.indexOf(document.activeElement); r[Math.max(0, Math.min(r.length - 1, i + d))]?.focus(); };
 /** Clicks the link that matches `selector` in the focused row or group, but not in a row inside that group. */
 function near(selector) {
   const owner = document.activeElement?.closest('.a, .g, tr');
@@ -245,10 +224,10 @@ document.addEventListener('keydown', ev => {
   if (ev.ctrlKey || ev.metaKey || ev.altKey || keysOff() || ev.target.matches('input:not([type=checkbox]), textarea, select')) return;
   const go = g && { a: 'alerts', s: 'silences', w: 'why', p: 'report', c: 'cluster', r: 'routes', t: 'status' }[ev.key]; g = ev.key === 'g';
   if (go) { location.href = at(go); return; }
-  const act = { '/': () => q?.focus(), j: () => step(1), k: () => step(-1), '.': () => $('[data-news]:not([hidden])')?.click(), '?': () => { location.href = at('help'); },
+  const act = { '/': () => q?.focus(), j: () => stepFocus(1), k: () => stepFocus(-1), '.': () => $('[data-news]:not([hidden])')?.click(), '?': () => { location.href = at('help'); },
     x: () => document.activeElement?.closest('.one, li.a, tr, .sil')?.querySelector('input[type=checkbox]')?.click(),
-    s: () => selection().size ? $('button', selbar).click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]:not(.book)'),
+    s: () => ticksInSight().size ? $('.selbar button').click() : near('a[href*="silences/new"]'), w: () => near('a[href*="why/"]:not(.book)'),
     o: () => $('[data-fold=open]')?.click(), c: () => $('[data-fold=closed]')?.click(),
-    e: () => $('.g summary')?.focus(), q: () => $('#suppressed + .gs summary')?.focus(), Escape: () => document.activeElement?.blur() }[ev.key];
+    e: () => focusInSight($('.g summary')), q: () => focusInSight($('#suppressed + .gs summary')), Escape: () => document.activeElement?.blur() }[ev.key];
   if (act) { ev.preventDefault(); act(); }
 });

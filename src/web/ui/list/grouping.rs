@@ -246,6 +246,11 @@ impl<'s> GroupPage<'s> {
     }
 }
 
+/// The alerts on all pages of the list.
+pub fn on_all_pages<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Vec<Member<'s>> {
+    matching.iter().filter(|member| member.is_wanted(&query.filter)).copied().collect()
+}
+
 /// The rows of the requested page of the table.
 pub fn table<'s>(query: &ListQuery, matching: &[Member<'s>]) -> Section<Member<'s>> {
     let wanted = matching.iter().filter(|member| member.is_wanted(&query.filter));

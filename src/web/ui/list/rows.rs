@@ -285,7 +285,8 @@ impl RowWriter<'_> {
 
         Line {
             severity: Html::default(),
-            name: Some(group_name(group, head_chooser)),
+            // The name stays the same when only one alert is left.
+            name: Some(name_with(group, head_chooser.of_group(group, &RowText::default(), LABELS_WIDTH))),
             size: size(&group.members),
             text,
             labels: head_chooser.shared_by(group, SHARED_LABELS_WIDTH).into_iter().map(tinted_label).collect(),
@@ -454,11 +455,15 @@ fn alert_name(name: &str) -> Html {
 
 /// Renders a group's name from its group labels: first the `alertname`, then the labels that `head_chooser` picks.
 pub fn group_name(group: &ListGroup<'_>, head_chooser: &LabelChooser<'_>) -> Html {
+    name_with(group, head_chooser.of_head(group, &RowText::default(), LABELS_WIDTH))
+}
+
+/// Renders the `alertname` of `group`, the labels `pairs`, and the number of `more` labels.
+fn name_with(group: &ListGroup<'_>, (pairs, more): (Vec<(&str, &str)>, usize)) -> Html {
     if group.labels.is_empty() {
         return html!("<span class=\"dim\">No group labels</span>");
     }
 
-    let (pairs, more) = head_chooser.of_head(group, &RowText::default(), LABELS_WIDTH);
     let name = group.labels.get("alertname").map(alert_name);
     let more = (more > 0).then(|| html!("<small title=\"more labels\">+{}</small>", more));
     join(name.into_iter().chain(pairs.into_iter().map(tinted_label)).chain(more), " ")

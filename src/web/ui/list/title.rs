@@ -57,19 +57,26 @@ impl<'s> LabelChooser<'s> {
         LabelChooser { hidden: Vec::new(), counts, rows, firsts: Vec::new() }
     }
 
-    /// Returns the labels to show in the header line of `group`, and the number left out. A group with a single alert
-    /// also shows labels that identify that alert, unless the row's `text` already mentions them.
+    /// Returns the group labels to show in the header line of `group`, and the number left out.
+    pub fn of_group<'l>(
+        &self,
+        group: &'l ListGroup<'_>,
+        text: &RowText,
+        width: usize,
+    ) -> (Vec<(&'l str, &'l str)>, usize) {
+        let pairs: Vec<_> = group.labels.iter().filter(|(name, _)| *name != "alertname").collect();
+        if pairs.len() > ROW_LABELS { self.fitting(&group.labels, text, width) } else { (pairs, 0) }
+    }
+
+    /// Like [`Self::of_group`], but a group with a single alert also shows labels that identify that alert, unless the
+    /// row's `text` already mentions them.
     pub fn of_head<'l>(
         &self,
         group: &'l ListGroup<'_>,
         text: &RowText,
         width: usize,
     ) -> (Vec<(&'l str, &'l str)>, usize) {
-        let mut pairs: Vec<_> = group.labels.iter().filter(|(name, _)| *name != "alertname").collect();
-        let mut more = 0;
-        if pairs.len() > ROW_LABELS {
-            (pairs, more) = self.fitting(&group.labels, text, width);
-        }
+        let (mut pairs, more) = self.of_group(group, text, width);
         let [only] = group.members.as_slice() else { return (pairs, more) };
 
         let labels = only.alert.labels();
