@@ -113,7 +113,7 @@ fn an_alert_that_fires_again_is_announced_with_its_new_start_and_runbook() {
     let Some(driver) = Driver::shared() else { return };
     let window = driver.open(DESKTOP);
 
-    for (view, runbooks) in [("groups", 4), ("flat", 0)] {
+    for (view, runbooks) in [("groups", 4), ("flat", 2)] {
         let dir = dir_with(CONFIG);
         let server = Server::start(dir.path(), &[]);
         let first = [firing("Single", "1", "warning", 30), firing("Pair", "1", "warning", 30)];
