@@ -8,10 +8,16 @@ use serde_json::{Value, json};
 use crate::{
     DESKTOP, PHONE, alert,
     driver::{Driver, Window},
+    engines::in_each_engine,
     support::{Server, dir_with, hook::Hook, wait_for},
 };
 
 const LIMIT: Duration = Duration::from_secs(20);
+
+in_each_engine!(
+    a_click_covers_the_visible_rows_whatever_has_changed,
+    an_open_list_drops_its_all_clear_when_an_alert_fires
+);
 
 pub fn config(hook: &Hook) -> String {
     let receivers = ["pager", "second-on-call", "team-chat"]
@@ -37,9 +43,7 @@ pub fn strings(list: &Value) -> BTreeSet<String> {
     list.as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned()).collect()
 }
 
-#[test]
-fn a_click_covers_the_visible_rows_whatever_has_changed() {
-    let Some(driver) = Driver::shared() else { return };
+fn a_click_covers_the_visible_rows_whatever_has_changed(driver: &Driver) {
     let (hook, window) = (Hook::start(), driver.open(DESKTOP));
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -278,9 +282,7 @@ fn warnings_push_no_critical_alert_off_the_list_or_off_a_small_wall() {
     }
 }
 
-#[test]
-fn an_open_list_drops_its_all_clear_when_an_alert_fires() {
-    let Some(driver) = Driver::shared() else { return };
+fn an_open_list_drops_its_all_clear_when_an_alert_fires(driver: &Driver) {
     let hook = Hook::start();
     let dir = dir_with(&config(&hook));
     let server = Server::start(dir.path(), &[]);
@@ -314,5 +316,8 @@ fn an_open_list_drops_its_all_clear_when_an_alert_fires() {
     end("DiskFull", "db", "critical");
     window.see_text("#suppressed", "1 no longer suppressed");
     window.see_text(".folded[open]", "0 suppressed, 1 no longer");
-    window.see_text(".pill", "2 no longer suppressed");
+    window.click(&window.see_text(".pill", "2 no longer suppressed"));
+    window.wait_until(
+        "document.activeElement.closest('.active :is(li.a, .one)')?.textContent.includes('KubeHpaMaxedOut')",
+    );
 }

@@ -1,15 +1,14 @@
-//! A minimal WebDriver client for Chromium. Starting a browser costs more than most tests, so a test that has passed
-//! cleans its browser and leaves it to the next.
+//! A minimal WebDriver client. Starting Chromium costs more than most tests, so a test that has passed cleans it and
+//! leaves it to the next. What goes through `devtools` works only there.
 
 use std::{
     cell::RefCell,
     collections::BTreeSet,
     io::{BufRead as _, BufReader, Read as _, Write as _},
     net::TcpStream,
-    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    sync::OnceLock,
+    process::Command,
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -17,7 +16,10 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::support::{pass, wait_for};
+use crate::{
+    engines::{Engine, Service},
+    support::{pass, wait_for},
+};
 
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 const LIMIT: Duration = Duration::from_secs(20);
@@ -28,26 +30,22 @@ const POLL_PAUSE: Duration = Duration::from_millis(40);
 /// For a browser to end.
 const QUIT_LIMIT: Duration = Duration::from_secs(15);
 
-/// Chromium's own web-based controls and a new frame for each navigation cost CPU and do not affect the pages.
-const DISABLED_FEATURES: &str = "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIReloadButton,\
-    InitialWebUI,SpareRendererForSitePerProcess,RenderDocument";
-/// Scripts run too briefly to gain from the optimizing compiler.
-const NO_OPTIMIZER: &str = "--js-flags=--max-optimized-bytecode-size=0";
 /// The checker's tags for WCAG up to 2.2 AA, and its best practices.
 const ALL_RULES: &[&str] = &["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
 /// Those of the rules that depend on colours.
 const COLOUR_RULES: &[&str] = &["color-contrast", "link-in-text-block"];
 
-/// The driver, which all tests share.
+/// Opens the windows of one engine. All tests share it.
 pub struct Driver {
-    address: String,
-    chromium: PathBuf,
+    engine: Engine,
+    /// The server of all browsers, if they can share one.
+    service: Option<Arc<Service>>,
     idle: Mutex<Vec<(Device, Browser)>>,
-    _cleaner: Child,
 }
 
 #[derive(Clone)]
 struct Browser {
+    service: Arc<Service>,
     session: String,
     process: Option<u64>,
 }
@@ -64,7 +62,7 @@ impl Device {
         self.width < 720
     }
 
-    fn height(self) -> u32 {
+    pub fn height(self) -> u32 {
         if self.is_phone() { 760 } else { 900 }
     }
 }
@@ -93,77 +91,31 @@ impl Element {
     }
 }
 
-/// The driver's process and port. `None` if the port was taken: the driver chooses one for IPv6, and needs it for IPv4 too.
-fn start_driver(program: &Path, folder: &Path) -> Option<(Child, u16)> {
-    let mut child = Command::new(program)
-        .arg("--port=0")
-        .env("TMPDIR", folder)
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let mut last = String::new();
-    while let Some(line) = lines.next() {
-        if let Some((_, port)) = line.split_once("successfully on port ") {
-            // Drain the pipe, so that the driver does not block.
-            std::thread::spawn(move || lines.for_each(drop));
-            return Some((child, port.trim_end_matches('.').parse().unwrap()));
-        }
-        last = line;
-    }
-    child.wait().unwrap();
-    assert!(last.contains("port not available"), "chromedriver ended: {last}");
-    None
-}
-
-/// A static is never dropped, so a shell ends the driver with its browsers and removes their folder. It waits for the
-/// end of its input, which comes however this program ends. A process group of its own protects it from Ctrl-C.
-fn start_cleaner(driver: &Child, folder: &Path) -> Child {
-    // A dying browser may still create a file.
-    let script = r#"read -r _; kill -9 "-$1"; rm -rf "$2" 2>/dev/null || { sleep 1; rm -rf "$2"; }"#;
-    Command::new("sh")
-        .args(["-c", script, "cleaner", &driver.id().to_string()])
-        .arg(folder)
-        .process_group(0)
-        .stdin(Stdio::piped())
-        .spawn()
-        .unwrap()
+fn call(service: &Service, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
+    let body = (method == "POST").then(|| body.to_string());
+    let (status, body) = exchange(&service.address, method, path, &body.unwrap_or_default(), CALL_LIMIT).unwrap();
+    let value: Value = serde_json::from_slice(&body).unwrap();
+    if status == 200 { Ok(value["value"].clone()) } else { Err(value["value"].clone()) }
 }
 
 impl Driver {
-    /// `None`, and a message, where Chromium or its driver is not installed.
+    /// Chromium's driver.
     pub fn shared() -> Option<&'static Driver> {
-        static DRIVER: OnceLock<Driver> = OnceLock::new();
+        Driver::of(Engine::Chromium)
+    }
 
-        let found = |name: &str| {
-            let folders = std::env::var_os("PATH").unwrap_or_default();
-            std::env::split_paths(&folders).map(|folder| folder.join(name)).find(|path| path.exists())
-        };
-        let (Some(program), Some(chromium)) = (found("chromedriver"), found("chromium")) else {
-            crate::support::skip("chromium and chromedriver are not installed (Debian: chromium, chromium-driver)");
+    /// `None`, and a message, where the browser or its driver is not installed.
+    pub fn of(engine: Engine) -> Option<&'static Driver> {
+        static DRIVERS: [OnceLock<Driver>; 3] = [const { OnceLock::new() }; 3];
+
+        if let Some(program) = engine.missing_program() {
+            crate::support::skip(&format!("{program} is not installed: see .ci/setup"));
             return None;
-        };
-
-        Some(DRIVER.get_or_init(|| Driver::start(&program, chromium)))
-    }
-
-    fn start(program: &Path, chromium: PathBuf) -> Driver {
-        let folder = tempfile::Builder::new().prefix("browsers-").tempdir().unwrap();
-        let (child, port) = wait_for("the driver finds a free port", LIMIT, || start_driver(program, folder.path()));
-        let cleaner = start_cleaner(&child, &folder.keep());
-
-        Driver { address: format!("127.0.0.1:{port}"), chromium, idle: Mutex::default(), _cleaner: cleaner }
-    }
-
-    fn call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
-        let body = (method == "POST").then(|| body.to_string());
-        let (status, body) = exchange(&self.address, method, path, &body.unwrap_or_default(), CALL_LIMIT).unwrap();
-        let value: Value = serde_json::from_slice(&body).unwrap();
-        if status == 200 { Ok(value["value"].clone()) } else { Err(value["value"].clone()) }
+        }
+        Some(DRIVERS[engine as usize].get_or_init(|| {
+            let service = (engine == Engine::Chromium).then(|| Arc::new(engine.start_service()));
+            Driver { engine, service, idle: Mutex::default() }
+        }))
     }
 
     pub fn open(&self, device: Device) -> Window<'_> {
@@ -173,7 +125,9 @@ impl Driver {
         window.call("POST", "/timeouts", &json!({"script": 200_000, "pageLoad": 60_000}));
         // The window's size includes the browser's own bars, whose height differs between builds.
         window.set_viewport(device.width);
-        window.set_colour_scheme("light");
+        if window.is_chromium() {
+            window.set_colour_scheme("light");
+        }
         window
     }
 
@@ -184,39 +138,25 @@ impl Driver {
     }
 
     fn launch(&self, device: Device) -> Browser {
-        let height = device.height();
-        let mut options = json!({
-            "binary": self.chromium,
-            "args": ["--headless=new", "--no-sandbox", "--disable-gpu", "--hide-scrollbars", "--disable-dev-shm-usage",
-                     "--lang=en", DISABLED_FEATURES, NO_OPTIMIZER, format!("--window-size={},{height}", device.width)],
-            "prefs": {},
-        });
-        if device.is_phone() {
-            // Desktop windows have a minimum width.
-            options["mobileEmulation"] =
-                json!({"deviceMetrics": {"width": device.width, "height": height, "pixelRatio": 1.0, "touch": true}});
-        }
-        if !device.script {
-            options["prefs"]["profile.managed_default_content_settings.javascript"] = json!(2);
-        }
-
-        let wanted = json!({"capabilities": {"alwaysMatch": {
-            "goog:chromeOptions": options, "goog:loggingPrefs": {"browser": "ALL"}, "unhandledPromptBehavior": "ignore"}}});
-        let made = self.call("POST", "/session", &wanted).unwrap();
+        let service = self.service.clone().unwrap_or_else(|| Arc::new(self.engine.start_service()));
+        let made = call(&service, "POST", "/session", &self.engine.capabilities(device)).unwrap();
         Browser {
+            service,
             session: made["sessionId"].as_str().unwrap().to_owned(),
             process: made["capabilities"]["goog:processID"].as_u64(),
         }
     }
+}
 
-    fn quit(&self, browser: &Browser) {
-        let path = format!("/session/{}", browser.session);
-        if exchange(&self.address, "DELETE", &path, "", QUIT_LIMIT).is_ok() {
+impl Browser {
+    fn quit(&self) {
+        let path = format!("/session/{}", self.session);
+        if exchange(&self.service.address, "DELETE", &path, "", QUIT_LIMIT).is_ok() {
             return;
         }
 
         // Now and then a browser does not end when it is asked to.
-        if let Some(process) = browser.process {
+        if let Some(process) = self.process {
             let _ = Command::new("kill").args(["-9", &process.to_string()]).status();
         }
     }
@@ -224,17 +164,26 @@ impl Driver {
 
 impl Drop for Window<'_> {
     fn drop(&mut self) {
+        // The other browsers end with their service.
+        if !self.is_chromium() {
+            return;
+        }
+
         // Only one test needs browsers without script.
         let is_worth_keeping = self.device.script && !std::thread::panicking();
         if is_worth_keeping && self.clean().is_ok() {
             self.driver.idle.lock().push((self.device, self.browser.clone()));
         } else {
-            self.driver.quit(&self.browser);
+            self.browser.quit();
         }
     }
 }
 
 impl Window<'_> {
+    pub fn is_chromium(&self) -> bool {
+        self.driver.engine == Engine::Chromium
+    }
+
     /// Leaves one empty tab, and nothing that pages have stored or logged.
     pub fn clean(&self) -> Result<(), Value> {
         // Emulation, injected scripts, history and session storage end with their tab.
@@ -258,7 +207,7 @@ impl Window<'_> {
     }
 
     fn try_call(&self, method: &str, path: &str, body: &Value) -> Result<Value, Value> {
-        self.driver.call(method, &format!("/session/{}{path}", self.browser.session), body)
+        call(&self.browser.service, method, &format!("/session/{}{path}", self.browser.session), body)
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Value {
@@ -273,13 +222,16 @@ impl Window<'_> {
         self.try_devtools(command, params).unwrap_or_else(|error| panic!("{command}: {}", error["message"]));
     }
 
-    /// Sets the browser's time zone.
+    /// Sets the browser's time zone, which is UTC at first.
     pub fn set_zone(&self, zone: &str) {
         self.devtools("Emulation.setTimezoneOverride", &json!({"timezoneId": zone}));
     }
 
+    /// Removes the cookies of the open page's host. All servers of the tests have the same.
     pub fn clear_cookies(&self) {
-        self.devtools("Network.clearBrowserCookies", &json!({}));
+        if self.url().starts_with("http") {
+            self.call("DELETE", "/cookie", &Value::Null);
+        }
     }
 
     pub fn set_colour_scheme(&self, scheme: &str) {
@@ -293,7 +245,14 @@ impl Window<'_> {
         self.set_size(width, self.device.height());
     }
 
+    /// Sets the size of the page. The windows of WebKit and Firefox do not get as narrow as a small phone.
     pub fn set_size(&self, width: u32, height: u32) {
+        if !self.is_chromium() {
+            let bars = self.run("return outerHeight - innerHeight", &[]).as_i64().unwrap().clamp(0, 150);
+            self.call("POST", "/window/rect", &json!({"width": width, "height": i64::from(height) + bars}));
+            return;
+        }
+
         let mobile = self.device.is_phone();
         let metrics = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": mobile});
         self.devtools("Emulation.setDeviceMetricsOverride", &metrics);
@@ -316,15 +275,30 @@ impl Window<'_> {
         let origin = url.split('/').take(3).collect::<Vec<_>>().join("/");
         self.visited.borrow_mut().insert(origin);
 
-        self.call("POST", "/url", &json!({"url": url}));
+        self.navigate("/url", &json!({"url": url}));
     }
 
     pub fn back(&self) {
-        self.call("POST", "/back", &json!({}));
+        self.navigate("/back", &json!({}));
+    }
+
+    pub fn forward(&self) {
+        self.navigate("/forward", &json!({}));
+    }
+
+    /// Only Chromium's driver always waits for the next page and its script. An editor from the browser's cache is
+    /// hidden until it has loaded again.
+    fn navigate(&self, path: &str, body: &Value) {
+        let mark = (!self.is_chromium()).then(|| self.run("return window.mark = String(Math.random())", &[]));
+        self.call("POST", path, body);
+        if let Some(mark) = mark {
+            let is_loaded = "document.readyState === 'complete' && !document.querySelector('#ed[hidden]')";
+            self.wait_until(&format!("window.mark !== {mark} && {is_loaded}"));
+        }
     }
 
     pub fn reload(&self) {
-        self.call("POST", "/refresh", &json!({}));
+        self.navigate("/refresh", &json!({}));
     }
 
     pub fn url(&self) -> String {
@@ -358,21 +332,22 @@ impl Window<'_> {
         }
     }
 
-    /// The first visible element that contains `text`. One script is much cheaper than the driver's commands for text
-    /// and visibility, each of which loads a large script into the page.
+    /// The first visible element that contains `text`, once the page has loaded. One script is much cheaper than the
+    /// driver's commands for text and visibility, each of which loads a large script into the page.
     pub fn find(&self, css: &str, text: &str) -> Option<Element> {
         if !self.device.script {
             let has_text = |element: &Element| text.is_empty() || self.text(element).contains(text);
             return self.all(css).into_iter().find(|element| has_text(element) && self.is_shown(element));
         }
         let script = r"const [css, text] = arguments, flat = s => s.replace(/\s+/g, ' ');
+            if (document.readyState !== 'complete') return null;
             const hasArea = box => box.width > 0 && box.height > 0;
             const isShown = el => el.checkVisibility({opacityProperty: true, visibilityProperty: true})
                 && hasArea(el.getBoundingClientRect());
             return [...document.querySelectorAll(css)]
                 .find(el => isShown(el) && (!text || flat(el.innerText).includes(flat(text))))";
         // A navigation may interrupt the script.
-        let found = self.try_call("POST", "/execute/sync", &json!({"script": script, "args": [css, text]})).ok()?;
+        let found = self.try_run(script, &[json!(css), json!(text)]).ok()?;
         Some(Element { id: found[ELEMENT].as_str()?.to_owned(), found_by: Some((css.to_owned(), text.to_owned())) })
     }
 
@@ -421,36 +396,36 @@ impl Window<'_> {
         self.move_mouse([x, y]);
     }
 
-    pub fn move_mouse(&self, [x, y]: [f64; 2]) {
-        self.wait_for_paint();
-        self.devtools("Input.dispatchMouseEvent", &json!({"type": "mouseMoved", "x": x, "y": y}));
+    /// Moves the mouse to a place, and performs the `actions` of its button there.
+    fn use_mouse(&self, [x, y]: [f64; 2], actions: &[&str]) {
+        let motion = json!({"type": "pointerMove", "x": x as i64, "y": y as i64, "duration": 0});
+        let presses = actions.iter().map(|action| json!({"type": action, "button": 0}));
+        let actions: Vec<Value> = [motion].into_iter().chain(presses).collect();
+        self.call("POST", "/actions", &json!({"actions": [{"type": "pointer", "id": "mouse", "actions": actions}]}));
     }
 
-    /// Clicks without moving the mouse. The click is dated `delay_ms` after the page has loaded, however busy the
-    /// machine is.
-    pub fn click_after_load(&self, [x, y]: [f64; 2], delay_ms: f64) {
-        let script = "const [{loadEventEnd}] = performance.getEntriesByType('navigation');
-            return loadEventEnd && performance.now() > loadEventEnd + arguments[0] ? performance.timeOrigin + loadEventEnd : null";
-        let loaded_ms = wait_for("the time of the click", LIMIT, || self.run(script, &[json!(delay_ms)]).as_f64());
+    pub fn move_mouse(&self, place: [f64; 2]) {
+        self.wait_for_paint();
+        self.use_mouse(place, &[]);
+    }
 
-        for kind in ["mousePressed", "mouseReleased"] {
-            let timestamp = (loaded_ms + delay_ms) / 1000.0;
-            let event =
-                json!({"type": kind, "x": x, "y": y, "button": "left", "clickCount": 1, "timestamp": timestamp});
-            self.devtools("Input.dispatchMouseEvent", &event);
-        }
+    /// Clicks where the mouse is. The click is dated `delay_ms` after the page has loaded, however busy the machine is.
+    pub fn click_after_load(&self, place: [f64; 2], delay_ms: f64) {
+        let script = "const [{loadEventEnd}] = performance.getEntriesByType('navigation'), value = loadEventEnd + arguments[0];
+            addEventListener('click', click => Object.defineProperty(click, 'timeStamp', {value}), {capture: true, once: true})";
+        self.run(script, &[json!(delay_ms)]);
+        self.use_mouse(place, &["pointerDown", "pointerUp"]);
     }
 
     /// Presses the mouse button on an element, and releases it after `meanwhile`.
     pub fn click_slowly(&self, css: &str, meanwhile: impl FnOnce()) {
         self.point_at(css);
         let script = "const {x, y} = arguments[0].getBoundingClientRect(); return [x + 5, y + 5]";
-        let at = self.run(script, &[self.see(css).argument()]);
-        let event = |kind| json!({"type": kind, "x": at[0], "y": at[1], "button": "left", "clickCount": 1});
+        let place = serde_json::from_value(self.run(script, &[self.see(css).argument()])).unwrap();
 
-        self.devtools("Input.dispatchMouseEvent", &event("mousePressed"));
+        self.use_mouse(place, &["pointerDown"]);
         meanwhile();
-        self.devtools("Input.dispatchMouseEvent", &event("mouseReleased"));
+        self.use_mouse(place, &["pointerUp"]);
     }
 
     /// Shows the views and the choice of a receiver, which a phone keeps behind a button.
@@ -465,8 +440,7 @@ impl Window<'_> {
         // The driver's pointer jumps, and sooner than a person's. A page takes that for the rest of a double click.
         let script = "arguments[0].scrollIntoView({block: 'center'});
             for (const clientX of [0, 99]) document.dispatchEvent(new PointerEvent('pointermove', {pointerType: 'mouse', clientX}))";
-        let scroll = json!({"script": script, "args": [element.argument()]});
-        self.try_call("POST", "/execute/sync", &scroll)?;
+        self.try_run(script, &[element.argument()])?;
         self.try_call("POST", &format!("/element/{}/click", element.id), &json!({}))
     }
 
@@ -498,11 +472,17 @@ impl Window<'_> {
 
     /// Chromium drops input that comes before the first paint, and until then the page's script may not have run.
     fn wait_for_paint(&self) {
-        wait_for("the page is painted", LIMIT, || {
-            self.run("return performance.getEntriesByType('paint').length > 0", &[])
-                .as_bool()
-                .filter(|painted| *painted)
+        self.wait_until(if self.is_chromium() {
+            "performance.getEntriesByType('paint').length > 0"
+        } else {
+            "document.readyState === 'complete'"
         });
+    }
+
+    /// Waits until an expression is true, also across a navigation.
+    pub fn wait_until(&self, expression: &str) {
+        let script = format!("return !!({expression})");
+        wait_for(expression, LIMIT, || (self.try_run(&script, &[]) == Ok(Value::Bool(true))).then_some(()));
     }
 
     /// Sends keys to the focused element.
@@ -524,8 +504,17 @@ impl Window<'_> {
         self.call("POST", "/execute/sync", &json!({"script": script, "args": arguments}))
     }
 
-    /// Console errors and warnings since the last call.
+    /// Like [`Self::run`], for a page that a navigation may replace meanwhile.
+    pub fn try_run(&self, script: &str, arguments: &[Value]) -> Result<Value, Value> {
+        self.try_call("POST", "/execute/sync", &json!({"script": script, "args": arguments}))
+    }
+
+    /// Console errors and warnings since the last call. Only Chromium's driver tells them.
     pub fn console_errors(&self) -> Vec<String> {
+        if !self.is_chromium() {
+            return Vec::new();
+        }
+
         let log = self.call("POST", "/se/log", &json!({"type": "browser"}));
         let lines =
             log.as_array().unwrap().iter().filter(|line| matches!(line["level"].as_str(), Some("SEVERE" | "WARNING")));
@@ -540,6 +529,10 @@ impl Window<'_> {
     /// Writes what is seen into the folder of `CARILLON_SHOTS`, the whole page at once.
     pub fn screenshot(&self, name: &str) {
         let Some(folder) = std::env::var_os("CARILLON_SHOTS").map(PathBuf::from) else { return };
+        if !self.is_chromium() {
+            return;
+        }
+
         std::fs::create_dir_all(&folder).unwrap();
         let shot = self.call(
             "POST",

@@ -10,6 +10,7 @@ use crate::{
     DESKTOP, alert,
     changing::strings,
     driver::{Driver, Window},
+    engines::in_each_engine,
     sight::silence,
     support::{Server, dir_with, number_from, pass, wait_for},
     tasks::ENTER,
@@ -58,6 +59,11 @@ const DIFFERENCES: &str = "
             ...heads.map(button => `a head acts on an alert without a row: ${button.outerHTML}`),
         ];
     })()";
+
+in_each_engine!(
+    a_replaced_row_keeps_what_is_opened_ticked_and_focused,
+    show_leads_to_the_new_alert_on_a_later_page_or_in_a_closed_group
+);
 
 fn pod(namespace: u64, n: u64, annotations: &[(&str, &str)], minutes: i64) -> Value {
     let (name, namespace) = (format!("A{n}"), format!("n{namespace}"));
@@ -173,9 +179,7 @@ fn end_a_silence(server: &Server, index: usize) {
     }
 }
 
-#[test]
-fn a_replaced_row_keeps_what_is_opened_ticked_and_focused() {
-    let Some(driver) = Driver::shared() else { return };
+fn a_replaced_row_keeps_what_is_opened_ticked_and_focused(driver: &Driver) {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);
     let post = |alert: Value| server.post_alerts(&json!([alert]));
@@ -225,9 +229,7 @@ fn a_replaced_row_keeps_what_is_opened_ticked_and_focused() {
     w.see_text(".lead", "From A5");
 }
 
-#[test]
-fn show_leads_to_the_new_alert_on_a_later_page_or_in_a_closed_group() {
-    let Some(driver) = Driver::shared() else { return };
+fn show_leads_to_the_new_alert_on_a_later_page_or_in_a_closed_group(driver: &Driver) {
     let dir = dir_with(CONFIG);
     let server = Server::start(dir.path(), &[]);
     server.post_alerts(&(10..70).flat_map(|n| [pod(0, n, &[], 30), pod(1, n, &[], 30)]).collect());
@@ -248,4 +250,21 @@ fn show_leads_to_the_new_alert_on_a_later_page_or_in_a_closed_group() {
     w.go(&format!("http://{}/alerts", server.address));
     server.post_alerts(&json!([ended(pod(1, 10, &[], 30)), pod(1, 98, &[], 0)]));
     show("1 new alert, 1 gone", "A98");
+}
+
+#[test]
+fn a_warning_that_belongs_on_the_next_page_is_announced() {
+    let Some(driver) = Driver::shared() else { return };
+    let w = driver.open(DESKTOP);
+
+    for view in ["flat", "custom"] {
+        let dir = dir_with(CONFIG);
+        let server = Server::start(dir.path(), &[]);
+        server.post_alerts(&(10..70).map(|n| pod(0, n, &[], 30)).collect());
+        w.go(&format!("http://{}/alerts?view={view}&sort=name", server.address));
+
+        server.post_alerts(&json!([pod(0, 98, &[], 0)]));
+        w.click(&w.see_text(".pill", "1 new alert"));
+        w.see_text(":is(.one, tr):focus-within", "A98");
+    }
 }

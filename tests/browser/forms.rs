@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::{
     DESKTOP, PHONE,
     driver::{Device, Driver, Window},
-    night::{Night, run_cases, time},
+    engines::in_each_engine,
+    night::{Night, run_cases_in, time},
     support::{
         Server, dir_with,
         hook::Hook,
@@ -17,20 +18,25 @@ use crate::{
 const SAVE: &str = ".sendbar .btn.go";
 const LEDGER_1: &str = "/silences/new?filter=alertname%3DCrashLooping&filter=pod%3Dledger-1";
 
-#[test]
-fn forms_act_once_and_survive_back() {
-    run_cases(&[
-        the_editor_saves_what_it_shows_after_back,
-        the_editor_keeps_added_lines_through_an_error_and_a_reload,
-        back_to_an_editor_does_not_take_back_a_later_change,
-        back_from_a_saved_edit_can_correct_it,
-        back_from_an_edit_of_the_matchers_can_correct_it,
-        back_and_save_neither_extend_again_nor_move_a_time,
-        extend_end_and_undo_act_once,
-        skip_acts_once,
-        acknowledge_and_hand_back_act_once,
-        why_warns_before_a_test,
-    ]);
+in_each_engine!(forms_act_once_and_survive_back);
+
+fn forms_act_once_and_survive_back(driver: &Driver) {
+    run_cases_in(
+        driver,
+        &[
+            the_editor_saves_what_it_shows_after_back,
+            the_editor_keeps_added_lines_through_an_error_and_a_reload,
+            back_to_an_editor_does_not_take_back_a_later_change,
+            back_from_a_saved_edit_can_correct_it,
+            back_from_an_edit_of_the_matchers_can_correct_it,
+            back_and_save_neither_extend_again_nor_move_a_time,
+            extend_end_and_undo_act_once,
+            skip_acts_once,
+            acknowledge_and_hand_back_act_once,
+            why_warns_before_a_test,
+            a_scope_keeps_a_planned_series,
+        ],
+    );
 }
 
 /// Sends the form of a button twice, as a double click on a slow link does: the browser shows the second answer.
@@ -229,7 +235,7 @@ fn acknowledge_and_hand_back_act_once(night: &Night<'_>) {
     send_twice(w, SAVE, "");
     w.see_text("#done", "acknowledged");
     w.back();
-    w.see_text("h1", "Acknowledge");
+    w.see_text(".short-form .btn.go", "Acknowledge");
     only(night, "active");
 
     night.go("/silences");
@@ -237,6 +243,21 @@ fn acknowledge_and_hand_back_act_once(night: &Night<'_>) {
     w.see_text("#done", "Handed back");
     w.see_text("#done .btn", "Undo");
     w.back();
+    assert!(night.silenced_pods().is_empty());
+}
+
+fn a_scope_keeps_a_planned_series(night: &Night<'_>) {
+    let w = night.window;
+    night.go("/alerts?filter=ledger");
+    night.click(".g-acts a", "Silence");
+    night.click(".durs label", "every week");
+    let script = "for (const [id, value] of [['sa', '2090-01-02T22:00'], ['ea', '2090-01-03T02:00']]) {
+        Object.assign(document.getElementById(id), {value}).dispatchEvent(new Event('input', {bubbles: true})) }";
+    w.run(script, &[]);
+
+    night.click(".scopes a", "later ones");
+    night.create_silence();
+    assert_eq!(only(night, "pending")["comment"], "EVERY! monday 22:00-02:00 UTC deploy");
     assert!(night.silenced_pods().is_empty());
 }
 
@@ -272,11 +293,12 @@ fn without_script_back_does_not_save_a_scope_that_was_not_previewed() {
 
     night.go(&format!("{LEDGER_1}&comment=deploy"));
     w.type_into("#au", "minh");
+    w.type_into("#for", "4h");
     w.click_on("#m-1");
     w.click_on(".brand");
     w.see("#alert-list");
     w.back();
-    assert_eq!(value(&w, "#au"), "minh");
+    assert_eq!([value(&w, "#au"), value(&w, "#for")], ["minh", "4h"]);
 
     w.click_on(SAVE);
     w.see_text("#errors", "Silences 3 alerts");

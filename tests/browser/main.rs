@@ -1,6 +1,6 @@
-//! The pages in a real Chromium, as people use them: on a phone and on a desktop, with and without script, on one node and
-//! on three, with hostile labels. Skipped, with a message, where Chromium is not installed. `CARILLON_SHOTS` names a
-//! folder for screenshots.
+//! The pages in real browsers, as people use them: on a phone and on a desktop, with and without script, on one node and
+//! on three, with hostile labels. All tests run in Chromium, and those of `in_each_engine!` in WebKit and Firefox too. A
+//! test is skipped, with a message, where its browser is not installed. `CARILLON_SHOTS` names a folder for screenshots.
 
 #![allow(clippy::disallowed_methods, reason = "the real program runs in real time")]
 
@@ -9,6 +9,9 @@ mod clicks;
 mod cross_origin;
 mod double_clicks;
 mod driver;
+mod editing;
+mod engines;
+mod focus;
 mod following;
 mod forms;
 mod history;
@@ -21,6 +24,7 @@ mod receivers;
 mod sight;
 mod silencing;
 mod stale;
+mod steady;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;

@@ -4,7 +4,7 @@ use chrono::{DateTime, TimeDelta, Utc};
 use serde_json::{Value, json};
 
 use crate::{
-    driver::Window,
+    driver::{Driver, Window},
     support::{Server, dir_with, hook::Hook, wait_for},
 };
 
@@ -71,12 +71,21 @@ receivers:
         for alert in &alerts {
             night.wait_for_page(alert["labels"]["pod"].as_str().unwrap(), 0);
         }
-        window.run_first("onpointerdown = () => { sessionStorage.clicks = Number(sessionStorage.clicks || 0) + 1 }");
+        if window.is_chromium() {
+            window
+                .run_first("onpointerdown = () => { sessionStorage.clicks = Number(sessionStorage.clicks || 0) + 1 }");
+        }
         night
     }
 
     pub fn go(&self, path: &str) {
         self.window.go(&format!("http://{}{path}", self.server.address));
+    }
+
+    /// Makes the browser remember the name `minh`.
+    pub fn sign_in(&self) {
+        self.go("/help");
+        self.window.run("document.cookie = 'carillon_author=minh'", &[]);
     }
 
     pub fn click(&self, css: &str, text: &str) {
@@ -91,7 +100,7 @@ receivers:
         self.click(&format!("{actions} .btn"), action);
     }
 
-    /// The clicks that the browser has seen since the last call.
+    /// The clicks that Chromium has seen since the last call.
     pub fn clicks(&self) -> u64 {
         let script = "const n = Number(sessionStorage.clicks || 0); sessionStorage.clicks = 0; return n";
         self.window.run(script, &[]).as_u64().unwrap()
@@ -148,11 +157,16 @@ receivers:
     }
 }
 
-/// Runs each case on a server of its own. They share a tab. All cases run even if one fails.
+/// Runs the cases in Chromium.
 pub fn run_cases(cases: &[fn(&Night<'_>)]) {
-    let Some(driver) = crate::driver::Driver::shared() else { return };
+    if let Some(driver) = Driver::shared() {
+        run_cases_in(driver, cases);
+    }
+}
+
+/// Runs each case on a server of its own. They share a tab. All cases run even if one fails.
+pub fn run_cases_in(driver: &Driver, cases: &[fn(&Night<'_>)]) {
     let window = driver.open(crate::DESKTOP);
-    window.set_zone("UTC");
     let fails = |case: fn(&Night<'_>)| {
         window.clear_cookies();
         let night = Night::start(&window);

@@ -5,26 +5,37 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::{
-    night::{Night, pod_alert, run_cases, time},
+    driver::Driver,
+    engines::in_each_engine,
+    night::{Night, pod_alert, run_cases, run_cases_in, time},
     support::pass,
     tasks::{BACKSPACE, ENTER},
 };
 
+in_each_engine!(silences_do_what_the_pages_say);
+
+fn silences_do_what_the_pages_say(driver: &Driver) {
+    run_cases_in(
+        driver,
+        &[
+            two_selected_alerts_silence_no_third,
+            one_alert_does_not_silence_a_later_neighbour,
+            without_its_name_a_silence_covers_alerts_with_further_labels,
+            the_promised_notification_follows_an_expiry,
+            the_preview_names_every_receiver,
+            untouched_values_stay_as_they_are,
+            the_end_follows_the_start_unless_somebody_set_it,
+            the_matchers_are_on_the_first_screen,
+            the_last_choice_of_a_length_counts,
+            an_edited_chip_narrows_what_is_silenced,
+        ],
+    );
+}
+
+/// Only Chromium's zone can be changed.
 #[test]
-fn silences_do_what_the_pages_say() {
-    run_cases(&[
-        two_selected_alerts_silence_no_third,
-        one_alert_does_not_silence_a_later_neighbour,
-        without_its_name_a_silence_covers_alerts_with_further_labels,
-        the_promised_notification_follows_an_expiry,
-        the_preview_names_every_receiver,
-        untouched_values_stay_as_they_are,
-        the_first_page_of_a_browser_uses_its_zone,
-        the_end_follows_the_start_unless_somebody_set_it,
-        the_matchers_are_on_the_first_screen,
-        the_last_choice_of_a_length_counts,
-        an_edited_chip_narrows_what_is_silenced,
-    ]);
+fn a_new_browser_gets_the_editor_in_its_own_zone() {
+    run_cases(&[the_first_page_of_a_browser_uses_its_zone]);
 }
 
 fn two_selected_alerts_silence_no_third(night: &Night<'_>) {

@@ -6,11 +6,14 @@ use serde_json::{Value, json};
 use crate::{
     DESKTOP, PHONE,
     driver::{Driver, Window},
+    engines::in_each_engine,
     support::{Server, cluster::LocalCluster, dir_with, wait_for},
 };
 
 const CONFIG: &str = "{route: {receiver: r, group_by: [alertname]}, receivers: [{name: r}]}";
 const LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
+
+in_each_engine!(an_alert_that_fires_again_is_announced_with_its_new_start_and_runbook);
 
 /// Returns an alert that began `minutes` ago. Its runbook is named after that number.
 fn firing(name: &str, pod: &str, severity: &str, minutes: i64) -> Value {
@@ -108,9 +111,7 @@ fn the_other_pages_update_their_header_and_say_how_old_they_are() {
     window.see_text("#lost", "The server does not answer");
 }
 
-#[test]
-fn an_alert_that_fires_again_is_announced_with_its_new_start_and_runbook() {
-    let Some(driver) = Driver::shared() else { return };
+fn an_alert_that_fires_again_is_announced_with_its_new_start_and_runbook(driver: &Driver) {
     let window = driver.open(DESKTOP);
 
     for (view, runbooks) in [("groups", 4), ("flat", 2)] {
@@ -130,6 +131,10 @@ fn an_alert_that_fires_again_is_announced_with_its_new_start_and_runbook() {
             return [all('.since time, .c-since time').filter(isNew).length, all('[href$=\"/5\"]').length,
                 all('[href$=\"/30\"]').length]";
         assert_eq!(window.run(shown, &[]), json!([2, runbooks, 0]), "{view}");
+
+        window.click_on(".pill");
+        window
+            .wait_until("!document.querySelector('[data-again]') && document.activeElement.closest('li.a, .one, tr')");
     }
 }
 
@@ -171,6 +176,23 @@ fn a_list_says_that_its_node_has_returned_without_alerts() {
     node.start();
     wait_for("the note", LIMIT, || window.find(".verdict", "No alert has reached this node yet"));
     assert!(window.all(".g").is_empty());
+}
+
+#[test]
+fn a_group_that_was_opened_while_its_node_was_down_gets_its_rows() {
+    let Some(driver) = Driver::shared() else { return };
+    let cluster = LocalCluster::new(1, CONFIG, &[]);
+    cluster.start();
+    let node = &cluster.nodes[0];
+    assert!(node.post_alerts(&(0..60).map(|n| firing(["A", "B"][n % 2], &n.to_string(), "warning", 30)).collect()));
+    let window = driver.open(DESKTOP);
+    window.go(&format!("http://{}/alerts", node.web));
+
+    node.stop();
+    window.click_on(".g h2");
+    window.see_text(".more", "not answered");
+    node.start();
+    wait_for("the rows", LIMIT, || window.find("li.a", ""));
 }
 
 #[test]
