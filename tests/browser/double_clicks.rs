@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 
 use crate::{
-    night::{Night, run_cases},
+    driver::Driver,
+    engines::in_each_engine,
+    night::{Night, run_cases_in},
     support::wait_for,
     tasks::ENTER,
 };
@@ -11,14 +13,18 @@ use crate::{
 const LIMIT: std::time::Duration = std::time::Duration::from_secs(120);
 const EARLY_MS: f64 = 400.0;
 
-#[test]
-fn a_click_that_comes_with_the_page_changes_nothing() {
-    run_cases(&[buttons_with_a_question_ask_it, other_buttons_ignore_it, time_the_mouse_or_a_key_end_the_guard]);
-}
+in_each_engine!(a_click_that_comes_with_the_page_changes_nothing);
 
-fn sign_in(night: &Night<'_>) {
-    night.go("/help");
-    night.window.run("document.cookie = 'carillon_author=minh'", &[]);
+fn a_click_that_comes_with_the_page_changes_nothing(driver: &Driver) {
+    run_cases_in(
+        driver,
+        &[
+            the_buttons_of_a_list_ignore_it,
+            other_buttons_ignore_it,
+            a_scope_ignores_it,
+            time_the_mouse_or_a_key_end_the_guard,
+        ],
+    );
 }
 
 fn acknowledge(night: &Night<'_>, pod: &str) -> String {
@@ -35,7 +41,7 @@ fn load_under_mouse(night: &Night<'_>, path: &str, css: &str, text: &str) -> [f6
     let script = "const [css, text] = arguments;
         const button = [...document.querySelectorAll(css)].find(el => el.checkVisibility() && el.textContent.includes(text));
         button.scrollIntoView({block: 'center'});
-        addEventListener('click', event => { window.hit = button.textContent === event.target.closest('button')?.textContent });
+        addEventListener('click', event => { window.hit = button.textContent === event.target.closest('.btn')?.textContent }, true);
         addEventListener('submit', () => { window.sent = true });
         const box = button.getBoundingClientRect();
         return [box.x + box.width / 2, box.y + box.height / 2]";
@@ -49,36 +55,54 @@ fn load_under_mouse(night: &Night<'_>, path: &str, css: &str, text: &str) -> [f6
     })
 }
 
-fn buttons_with_a_question_ask_it(night: &Night<'_>) {
-    sign_in(night);
+#[track_caller]
+fn assert_ignored(night: &Night<'_>, place: [f64; 2], case: &str) {
+    // The notice would go by itself.
+    night.window.run("window.setTimeout = () => {}", &[]);
+    night.window.click_after_load(place, EARLY_MS);
+    night.window.see_text("#early", "changed nothing");
+    assert_eq!(night.window.run("return [window.hit, !!window.sent]", &[]), json!([true, false]), "{case}");
+}
+
+fn a_scope_ignores_it(night: &Night<'_>) {
+    let path = format!("/silences/new?from={}", night.fingerprint("ledger-1"));
+    let place = load_under_mouse(night, &path, ".scopes a", "Everything named");
+    assert_ignored(night, place, "a scope");
+    night.window.see_text(".scopes [aria-current=true]", "Only this alert");
+
+    night.create_silence();
+    assert_eq!(night.silenced_pods(), ["ledger-1"]);
+}
+
+fn the_buttons_of_a_list_ignore_it(night: &Night<'_>) {
+    night.sign_in();
     night.silence("cart-1");
     acknowledge(night, "gateway-1");
     let before = silences(night);
 
     let [ledger, cart, gateway] =
         ["ledger-1", "cart-1", "gateway-1"].map(|pod| format!("/why/{}", night.fingerprint(pod)));
-    for (path, css, text, question) in [
-        ("/alerts", ".a-acts button", "Acknowledge", "Acknowledge 1 alert?"),
-        ("/alerts", ".g:not(.one) > .g-acts button", "Acknowledge", "Acknowledge 2 alerts?"),
-        ("/alerts?view=flat", ".c-act button", "Acknowledge", "Acknowledge 1 alert?"),
-        ("/alerts", ".g-acts button", "Extend 2 h", "Edit silence"),
-        ("/alerts", ".g-acts button", "End silence", "End the silence"),
-        ("/alerts", ".g-acts button", "Hand back", "End 1 acknowledgement?"),
-        ("/silences", ".sil button", "Extend 2 h", "Edit silence"),
-        ("/silences", ".sil button", "Hand back", "End 1 acknowledgement?"),
-        (&*ledger, ".verdict button", "Acknowledge", "Acknowledge 1 alert?"),
-        (&*cart, ".verdict button", "Extend 2 h", "Edit silence"),
-        (&*cart, ".verdict button", "End silence", "End the silence"),
-        (&*gateway, ".verdict button", "Hand back", "End 1 acknowledgement?"),
+    for (path, css, text) in [
+        ("/alerts", ".a-acts button", "Acknowledge"),
+        ("/alerts", ".g:not(.one) > .g-acts button", "Acknowledge"),
+        ("/alerts?view=flat", ".c-act button", "Acknowledge"),
+        ("/alerts", ".g-acts button", "Extend 2 h"),
+        ("/alerts", ".g-acts button", "End silence"),
+        ("/alerts", ".g-acts button", "Hand back"),
+        ("/silences", ".sil button", "Extend 2 h"),
+        ("/silences", ".sil button", "Hand back"),
+        (&*ledger, ".verdict button", "Acknowledge"),
+        (&*cart, ".verdict button", "Extend 2 h"),
+        (&*cart, ".verdict button", "End silence"),
+        (&*gateway, ".verdict button", "Hand back"),
     ] {
-        night.window.click_after_load(load_under_mouse(night, path, css, text), EARLY_MS);
-        night.window.see_text("h1", question);
-        assert_eq!(silences(night), before, "{text} on {path}");
+        assert_ignored(night, load_under_mouse(night, path, css, text), &format!("{text} on {path}"));
     }
+    assert_eq!(silences(night), before);
 }
 
 fn other_buttons_ignore_it(night: &Night<'_>) {
-    sign_in(night);
+    night.sign_in();
     let id = night.silence("cart-1");
     let matchers = json!([{"name": "pod", "value": "gateway-1", "isRegex": false}]);
     night.post_silence(json!({"matchers": matchers, "createdBy": "jonas", "comment": "ACK! his"}));
@@ -98,15 +122,14 @@ fn other_buttons_ignore_it(night: &Night<'_>) {
         ("/status", "#r-mail button", "Send a test"),
         ("/status/test?receiver=mail", "main button", "Resolve the test"),
     ] {
-        night.window.click_after_load(load_under_mouse(night, path, css, text), EARLY_MS);
-        assert_eq!(night.window.run("return [window.hit, window.sent]", &[]), json!([true, null]), "{text} on {path}");
+        assert_ignored(night, load_under_mouse(night, path, css, text), &format!("{text} on {path}"));
     }
     assert_eq!(silences(night), before);
 }
 
 fn time_the_mouse_or_a_key_end_the_guard(night: &Night<'_>) {
     let w = night.window;
-    sign_in(night);
+    night.sign_in();
     let load =
         |pod: &str| load_under_mouse(night, &format!("/alerts?filter=pod%3D{pod}"), ".g-acts button", "Acknowledge");
 
@@ -114,14 +137,15 @@ fn time_the_mouse_or_a_key_end_the_guard(night: &Night<'_>) {
     w.see("#done");
 
     let [x, y] = load("ledger-2");
-    w.move_mouse([x - 11.0, y]);
-    w.click_after_load([x - 11.0, y], EARLY_MS);
+    // WebKit tells a page where the mouse is only when it moves.
+    w.move_mouse([x - 1.0, y]);
+    w.move_mouse([x - 12.0, y]);
+    w.click_after_load([x - 12.0, y], EARLY_MS);
     w.see("#done");
 
     let [x, y] = load("cart-1");
     w.move_mouse([x - 5.0, y]);
-    w.click_after_load([x - 5.0, y], EARLY_MS);
-    w.see_text("h1", "Acknowledge 1 alert?");
+    assert_ignored(night, [x - 5.0, y], "the mouse has hardly moved");
 
     // A clock that is far ahead when the page loads makes every later event an early one.
     load("gateway-1");

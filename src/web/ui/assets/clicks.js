@@ -1,6 +1,8 @@
 
-// ---- Clicks that may have been aimed at something else: at the page before, or at a button that an update has moved or
-// changed. They lead to a page that asks first (see changes/sight.rs). ----
+// ---- Clicks that may have been aimed at something else. One that was meant for the page before changes nothing. One on
+// a button that an update has moved or changed leads to a page that asks first (see changes/sight.rs). ----
+/* global $, $$, say */
+/* exported notingChanges */
 /** A click within SETTLE_MS of loading may be the second half of a double click, unless the mouse has moved by AIM_PX. */
 const SETTLE_MS = 1000, AIM_PX = 10;
 /** A button that has moved by more than MOVE_PX asks for confirmation, for REACTION_MS and until the pointer moves. */
@@ -49,16 +51,22 @@ function decideQuestion(button, click) {
   button.name = rows.every(isInSight) && !hasChanged && !hasJustMoved(button, click) ? '' : 'ask';
 }
 
-/** The field that makes any button of the form `act` ask. */
-const askField = make('input', { type: 'hidden', name: 'ask', disabled: true });
-$('#act')?.append(askField);
+/** How long the page says that it has ignored a click. */
+const NOTICE_MS = 5000;
+let noticeTimer;
 
-/** Makes a click that came with the page ask first. It is ignored if its button has no page that asks. */
-function guardEarlyClick(button, click) {
-  const isEarly = click.detail > 0 && !hasAimed && click.timeStamp - appearedAt < SETTLE_MS;
-  const canAsk = button.form === askField.form && /\/(acknowledge|expire|extend)$/.test(new URL(button.formAction).pathname);
-  askField.disabled = !isEarly;
-  if (isEarly && !canAsk) click.preventDefault();
+/** Ignores a click that came with the page, and says so. Returns whether it did. */
+function guardEarlyClick(click) {
+  const isEarly = click.detail > 0 && !hasAimed && click.timeStamp - appearedAt < SETTLE_MS, notice = $('#early');
+  notice.hidden = !isEarly;
+  if (!isEarly) return false;
+
+  click.preventDefault();
+  click.stopPropagation();
+  say(notice.textContent);
+  clearTimeout(noticeTimer);
+  noticeTimer = setTimeout(() => { notice.hidden = true; }, NOTICE_MS);
+  return true;
 }
 
 function followPointer(event) {
@@ -74,9 +82,9 @@ addEventListener('pageshow', ({ persisted }) => {
   appearedAt = performance.now();
   if (persisted) [mouseStart, hasAimed] = [null, false];
 });
+// It captures, so that an ignored click does not reach a scope.
 document.addEventListener('click', click => {
-  const button = click.target.closest('button');
-  if (button?.type !== 'submit' || button.form?.method !== 'post') return;
-  guardEarlyClick(button, click);
-  if (button.closest('#alert-list .actions')) decideQuestion(button, click);
-});
+  const button = click.target.closest('button'), posts = button?.type === 'submit' && button.form?.method === 'post';
+  if (!posts && !click.target.closest('.scopes a')) return;
+  if (!guardEarlyClick(click) && button?.closest('#alert-list .actions')) decideQuestion(button, click);
+}, true);
