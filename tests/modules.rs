@@ -35,7 +35,8 @@ const FILES: [(&str, &str); 5] = [
     ("stages", "mute content between_flushes"),
     (
         "delivery",
-        "memory attempt next_attempt state episodes refusals failed_first_attempts queue pending permit wait send",
+        "memory building_room attempt next_attempt state episodes refusals failed_first_attempts queue pending permit \
+         wait send",
     ),
     ("dispatch", "admission catch_up undelivered flush attempt runner"),
 ];

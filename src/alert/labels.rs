@@ -12,6 +12,8 @@ use std::{
     sync::Arc,
 };
 
+use xxhash_rust::xxh64::xxh64;
+
 /// The identity of an alert: the FNV-1a hash of its sorted labels, as Prometheus computes it. It is printed as 16
 /// lower-case hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -297,6 +299,21 @@ impl Labels {
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {
         fingerprint_of(self.iter())
+    }
+
+    /// Computes the hash by which the notification log knows the alert with these labels.
+    #[must_use]
+    pub fn log_hash(&self) -> u64 {
+        // One buffer is faster than streaming: xxHash takes 32 bytes at a time, and most texts are shorter.
+        let mut text = Vec::with_capacity(256);
+        for (name, value) in self.iter() {
+            text.extend_from_slice(name.as_bytes());
+            text.push(0xFF);
+            text.extend_from_slice(value.as_bytes());
+            text.push(0xFF);
+        }
+
+        xxh64(&text, 0)
     }
 
     /// Whether this set consists of exactly `pairs`, which must be sorted by name.

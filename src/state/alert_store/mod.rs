@@ -37,7 +37,6 @@ use crate::{
         memory_plan::MemoryPlan,
         pauses::Pauses,
     },
-    state::nflog::AlertHash,
 };
 
 pub use self::{
@@ -309,7 +308,7 @@ impl Alerts {
 
     /// Whether the store has the alert that the notification log calls `hash`, be it firing or resolved.
     #[must_use]
-    pub fn has(&self, hash: AlertHash) -> bool {
+    pub fn has_log_hash(&self, hash: u64) -> bool {
         let known = self.read().hashes.as_ref().map(|hashes| hashes.contains(&hash));
         known.unwrap_or_else(|| self.write().index_hashes().contains(&hash))
     }

@@ -26,7 +26,6 @@ use crate::{
         durations::LATER_POST,
         shrink::shrink,
     },
-    state::nflog::AlertHash,
 };
 
 /// After a new alert finds the memory budget full or nearly full, memory counts as short for this long. During that
@@ -38,7 +37,7 @@ pub(super) struct Table {
     pub entries: FingerprintMap<Arc<Entry>>,
     /// The notification log's hashes of `entries`. Only a node that has just started asks for them, so they are kept
     /// from the first question until the next garbage collection.
-    pub hashes: Option<HashSet<AlertHash>>,
+    pub hashes: Option<HashSet<u64>>,
     limiter: Limiter,
     eviction_candidates: EvictionCandidates,
     pub tombstones: Tombstones,
@@ -81,8 +80,8 @@ impl Table {
         }
     }
 
-    pub fn index_hashes(&mut self) -> &HashSet<AlertHash> {
-        self.hashes.get_or_insert_with(|| self.entries.values().map(|entry| AlertHash::of(entry.labels())).collect())
+    pub fn index_hashes(&mut self) -> &HashSet<u64> {
+        self.hashes.get_or_insert_with(|| self.entries.values().map(|entry| entry.labels().log_hash()).collect())
     }
 
     /// Prefetches the entries and annotations that refreshing the alerts in `batch` will read.
@@ -219,7 +218,7 @@ impl Table {
         self.budget.add(NameId::of(entry), entry.fingerprint(), entry.weight());
         self.entries.insert(entry.fingerprint(), Arc::clone(entry));
         if let Some(hashes) = &mut self.hashes {
-            hashes.insert(AlertHash::of(entry.labels()));
+            hashes.insert(entry.labels().log_hash());
         }
     }
 
@@ -289,7 +288,7 @@ impl Table {
     pub fn evict(&mut self, fingerprint: Fingerprint, now: Time) {
         let Some(entry) = self.entries.remove(&fingerprint) else { return };
         if let Some(hashes) = &mut self.hashes {
-            hashes.remove(&AlertHash::of(entry.labels()));
+            hashes.remove(&entry.labels().log_hash());
         }
         self.limiter.forget(entry.name(), fingerprint);
         self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());

@@ -634,10 +634,10 @@ fn an_old_end_does_not_end_a_firing_with_the_same_start_that_a_new_node_has_got(
 #[test]
 fn the_log_hashes_are_computed_once_and_follow_the_alerts() {
     let alerts = store(0);
-    let hash = |instance| AlertHash::of(&Labels::from_sorted(&post("a", instance, 0, 0).labels));
+    let hash = |instance| Labels::from_sorted(&post("a", instance, 0, 0).labels).log_hash();
     change(&alerts, &post("a", 1, 0, 10), 0);
     assert!(alerts.read().hashes.is_none());
-    assert_eq!([1, 2].map(|instance| alerts.has(hash(instance))), [true, false]);
+    assert_eq!([1, 2].map(|instance| alerts.has_log_hash(hash(instance))), [true, false]);
 
     change(&alerts, &post("a", 2, 0, 100), 0);
     change(&alerts, &post("a", 3, 0, 100), 0);
@@ -646,5 +646,5 @@ fn the_log_hashes_are_computed_once_and_follow_the_alerts() {
 
     alerts.gc(at(20), &|_| false);
     assert!(alerts.read().hashes.is_none());
-    assert_eq!([1, 2].map(|instance| alerts.has(hash(instance))), [false, true]);
+    assert_eq!([1, 2].map(|instance| alerts.has_log_hash(hash(instance))), [false, true]);
 }

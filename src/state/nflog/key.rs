@@ -31,16 +31,7 @@ pub struct AlertHash(pub u64);
 impl AlertHash {
     #[must_use]
     pub fn of(labels: &Labels) -> Self {
-        // One buffer is faster than streaming: xxHash takes 32 bytes at a time, and most texts are shorter.
-        let mut text = Vec::with_capacity(256);
-        for (name, value) in labels.iter() {
-            text.extend_from_slice(name.as_bytes());
-            text.push(0xFF);
-            text.extend_from_slice(value.as_bytes());
-            text.push(0xFF);
-        }
-
-        AlertHash(xxh64(&text, 0))
+        AlertHash(labels.log_hash())
     }
 }
 

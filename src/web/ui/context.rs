@@ -114,7 +114,7 @@ impl<'a> Context<'a> {
 
     /// Whether the store has the alert that the notification log calls `hash`.
     pub fn has_alert(&self, hash: AlertHash) -> bool {
-        self.handles.alerts.has(hash)
+        self.handles.alerts.has_log_hash(hash.0)
     }
 
     pub fn stored_alert(&self, fingerprint: Fingerprint) -> Option<Arc<Entry>> {
