@@ -87,11 +87,12 @@ fn no_match_gets_a_hint_and_many_get_an_overview_beside_what_scripts_read() {
 #[test]
 fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
     // An end that is posted before its time is an expiry.
-    for (flags, count, ends_in, words) in [
-        (&["--no-silences.send-resolved"][..], 1, 0, "waits for the silence"),
-        (&[], 1, 0, "is due by the next flush"),
-        (&[], 1, 5, "is silenced and has only expired"),
-        (&[], 2, 0, "it does not close its group. It is due at"),
+    for (flags, count, silenced, ends_in, words) in [
+        (&["--no-silences.send-resolved"][..], 1, "DiskFull", 0, "waits for the silence"),
+        (&[], 1, "DiskFull", 0, "is due by the next flush"),
+        (&[], 1, "DiskFull", 5, "is silenced and has only expired"),
+        (&[], 2, "DiskFull", 0, "a muted alert of its incident still fires"),
+        (&[], 2, "instance=db-0", 0, "it does not close its group. It is due at"),
     ] {
         let hook = Hook::start();
         let dir = dir_with(&config(&hook, 0));
@@ -103,7 +104,7 @@ fn a_resolution_is_said_to_wait_for_a_silence_only_if_it_does() {
         let silenced = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
             .env_clear()
             .arg(format!("--alertmanager.url=http://{}", server.address))
-            .args(["silence", "add", "DiskFull", "--author=on-call", "--comment=backup"])
+            .args(["silence", "add", silenced, "--author=on-call", "--comment=backup"])
             .output()
             .unwrap();
         assert!(silenced.status.success(), "{silenced:?}");
