@@ -27,7 +27,9 @@ function drawFromFields(form) {
   const coverage = coverageOf($('#matchers')), scopes = $$('[data-scope]').map(({ content }) => coverageOf(content));
   const buttons = $$('.scopes a'), chosen = buttons.filter((_, index) => String(scopes[index]) === String(coverage));
   for (const button of buttons) button.setAttribute('aria-current', String(chosen.includes(button)));
-  $('#wider b')?.replaceChildren(chosen[0]?.dataset.warning ?? '');
+  // Fewer lines than a scope's silence even more.
+  const widened = buttons.findLast((_, index) => coverage.every(line => scopes[index].includes(line)));
+  $('#wider b')?.replaceChildren((chosen[0] ?? widened)?.dataset.warning ?? '');
 
   const isFromSource = String(coverage) === firstCoverage || coverage.every(line => scopes.flat().includes(line));
   $('#source').classList.toggle('outdated', !isFromSource);

@@ -35,4 +35,7 @@ addEventListener('resize', () => {
   heldWidth = innerWidth;
 });
 // Not on `toggle`, which an update causes too.
-document.addEventListener('click', ({ target }) => releaseHeight(target.closest('summary')?.closest(HELD)));
+document.addEventListener('click', ({ target }) => {
+  if (target.closest('[data-fold]')) $$('.g.one').forEach(releaseHeight);
+  else releaseHeight(target.closest('summary')?.closest(HELD));
+});

@@ -2,7 +2,7 @@
 //!
 //! No silence names its predecessor. But an edit that needs a new id ends the old silence and creates the new one at
 //! the same instant, and a copy by Undo or a take-over is newer and covers the same. A pending silence loses
-//! that instant when it is changed again, and is then found by its author and the start that the old button carries.
+//! that instant when it is changed again. Its author and start are then only a hint, which End alone mentions.
 
 use std::sync::Arc;
 
@@ -50,16 +50,8 @@ pub fn replacement(cx: &Context<'_>, silences: &Silences, old: &Arc<Silence>) ->
             is_equal && is_live(other) && other.updated_at >= current.updated_at
         };
 
-        let planned = former::shown(cx.request, current.id.as_str()).filter(|shown| shown.starts_at > current.ends_at);
-        let keeps_plan = |other: &&Arc<Silence>| {
-            let has_start = planned.is_some_and(|plan| plan.starts_at.timestamp() == other.starts_at.timestamp());
-            let is_later = other.updated_at >= current.updated_at;
-            has_start && is_later && is_live(other) && other.created_by == current.created_by
-        };
-
-        current = (all.iter().filter(is_edit).min_by_key(|other| other.starts_at))
-            .or_else(|| all.iter().find(is_copy))
-            .or_else(|| all.iter().find(keeps_plan))?;
+        current =
+            all.iter().filter(is_edit).min_by_key(|other| other.starts_at).or_else(|| all.iter().find(is_copy))?;
         if is_live(current) {
             return Some(Arc::clone(current));
         }
@@ -83,7 +75,6 @@ fn takeover<'s>(cx: &Context<'s>, old: &Silence) -> Option<&'s Silence> {
 /// Returns the page that refuses to change the silences `ids`, if one of them has ended and has a successor that is not
 /// among them.
 pub fn refusal(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<Answer> {
-    let href = |silence: &Silence| cx.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).build();
     let explain = |old: Arc<Silence>| {
         let replacement = replacement(cx, silences, &old);
         let next = replacement.as_deref().or_else(|| takeover(cx, &old))?;
@@ -92,12 +83,12 @@ pub fn refusal(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<An
         }
 
         Some(if next.acknowledgement().is_some() && next.created_by != old.created_by {
-            html!("<a href=\"{}\">{} has taken over</a> meanwhile.", href(next), bdi(&next.created_by))
+            html!("<a href=\"{}\">{} has taken over</a> meanwhile.", href(cx, next), bdi(&next.created_by))
         } else {
             let until = cx.request.time.short(next.ends_at);
             html!(
                 "the silence was replaced meanwhile. <a href=\"{}\">The new one</a> lasts until {}.",
-                href(next),
+                href(cx, next),
                 until
             )
         })
@@ -106,4 +97,32 @@ pub fn refusal(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<An
     let ended = ids.iter().filter_map(|id| silences.get(id)).filter(|(_, state)| *state == State::Expired);
     let reason = ended.map(|(old, _)| old).find_map(explain)?;
     Some(saving::refused(cx, (StatusCode::CONFLICT, html!("<b>Nothing was changed:</b> {}", reason))))
+}
+
+/// Returns the page that refuses to end the silences `ids`, if one of them has ended before its planned start, and a
+/// later silence has its author and that start. Otherwise End would confirm, while the replacement stays.
+pub fn refusal_of_plan(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<Answer> {
+    let heir_of = |old: Arc<Silence>| {
+        let plan = former::shown(cx.request, old.id.as_str()).filter(|shown| shown.starts_at > old.ends_at)?;
+        silences.all().into_iter().find(|other| {
+            other.starts_at.timestamp() == plan.starts_at.timestamp()
+                && other.created_by == old.created_by
+                && other.updated_at >= old.updated_at
+                && other.state(cx.request.time.now) != State::Expired
+                && !ids.contains(&other.id.as_str())
+        })
+    };
+
+    let ended = ids.iter().filter_map(|id| silences.get(id)).filter(|(_, state)| *state == State::Expired);
+    let heir = ended.map(|(old, _)| old).find_map(heir_of)?;
+    let text = html!(
+        "<b>Nothing was changed:</b> the silence has ended or was replaced meanwhile. <a href=\"{}\">This one</a> has \
+         the same author and start.",
+        href(cx, &heir)
+    );
+    Some(saving::refused(cx, (StatusCode::CONFLICT, text)))
+}
+
+fn href(cx: &Context<'_>, silence: &Silence) -> String {
+    cx.request.to(&format!("silences/{}", escaped(silence.id.as_str()))).build()
 }

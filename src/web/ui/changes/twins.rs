@@ -27,7 +27,7 @@ pub enum Fixed {
 impl Fixed {
     /// Whether the same choice may have given the window `other` earlier, and gives `wanted` now.
     fn gives(self, wanted: Window, other: Window) -> bool {
-        let is_recent = (wanted.starts_at - other.starts_at).abs() < RECENT;
+        let is_recent = (-SLACK..RECENT).contains(&(wanted.starts_at - other.starts_at));
         let has_same_end = is_same(wanted.ends_at, other.ends_at);
         let difference = (wanted.ends_at - wanted.starts_at) - (other.ends_at - other.starts_at);
         match self {

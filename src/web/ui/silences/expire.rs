@@ -68,7 +68,8 @@ fn to_expire(silences: &Silences, ids: &[&str]) -> Chosen {
 }
 
 fn refuse_replaced(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Option<Answer> {
-    successor::refusal(cx, silences, ids.get(..AT_ONCE_MAX).unwrap_or(ids))
+    let ids = ids.get(..AT_ONCE_MAX).unwrap_or(ids);
+    successor::refusal(cx, silences, ids).or_else(|| successor::refusal_of_plan(cx, silences, ids))
 }
 
 /// Renders the confirmation page for expiring `ids`. With `single`, cancelling leads to the silence instead of the

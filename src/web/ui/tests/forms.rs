@@ -334,6 +334,14 @@ async fn the_same_fixed_end_is_a_twin_however_late_it_is_saved() {
 }
 
 #[tokio::test]
+async fn starting_now_is_no_twin_of_a_silence_that_begins_in_minutes() {
+    let browser = Browser::new();
+    create(&browser, &[("sa", &*field(browser.api.clock.now() + TimeDelta::minutes(4)))]).await;
+    create(&browser, &[]).await;
+    assert_eq!(unexpired(&browser).len(), 2);
+}
+
+#[tokio::test]
 async fn a_silence_for_a_colleague_leaves_the_remembered_name() {
     let browser = Browser::new();
     let name = || browser.cookies.borrow().iter().find(|(name, _)| name == "carillon_author").unwrap().1.clone();
@@ -353,6 +361,19 @@ async fn a_name_of_spaces_is_refused_and_the_note_is_kept() {
     let fields = [("author", "  "), ("note", "on my way"), ("sure", "1")];
     let page = press(&browser, "/silences/acknowledge?filter=alertname%3DA", &fields).await.text;
     assert!(page.contains("Your name is missing") && page.contains("value=\"on my way\""), "{page}");
+}
+
+#[tokio::test]
+async fn undo_restores_a_pending_silence_beside_another_with_its_author_and_start() {
+    let browser = Browser::new();
+    let start = ("sa", "2096-01-03T22:00");
+    create(&browser, &[start]).await;
+    let end = form_of(&browser.page(&format!("/silences/{}/expire", only(&browser).id)).await, "method=\"post\"");
+    let ended = end.send_twice(&browser).await;
+
+    create(&browser, &[start, ("v", "B"), ("comment", "other")]).await;
+    undo(&ended).send(&browser).await;
+    assert_eq!(unexpired(&browser).len(), 2);
 }
 
 #[tokio::test]
