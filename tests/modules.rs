@@ -15,7 +15,7 @@ const FILES_MAX: usize = 21;
 const PARTS: [(&str, &str); 6] = [
     (
         "base",
-        "durations clock tasks pauses random host_port sockets blocking shrink spelling time_zones files metrics \
+        "durations clock tasks pauses random host_port sockets blocking shrink spelling text time_zones files metrics \
          logging storage",
     ),
     ("go", "text json url re2 yaml"),

@@ -23,4 +23,5 @@ pub(crate) mod sockets;
 pub(crate) mod spelling;
 pub mod storage;
 pub mod tasks;
+pub mod text;
 pub mod time_zones;

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     app::BUILD,
-    base::{clock::Clock, random::Random},
+    base::{clock::Clock, random::Random, text::prefix},
     config,
     net::{
         http_client::{Client, ClientOptions, DialMetrics, ProxyEnvironment, Request, Response},
@@ -285,7 +285,7 @@ impl Server {
             200 => return Ok(text.into_owned()),
             404 => "the server does not have this: it is an Alertmanager or an older Carillon, or has no such record"
                 .to_owned(),
-            _ => cut(payload(&text).trim()).to_owned(),
+            _ => prefix(payload(&text).trim(), SHOWN_BYTES_MAX).to_owned(),
         };
         Err(ServerError::Refused { what, asked: format!("GET {}{path}", self.shown), status, body: String::new() })
     }
@@ -530,13 +530,14 @@ fn refused(operation: &Operation, url: &str, response: &Response) -> ServerError
     let text = String::from_utf8_lossy(&response.body);
     let shown = |body: &str| {
         let body = body.trim();
-        if body.is_empty() { String::new() } else { format!(": {}", cut(body)) }
+        if body.is_empty() { String::new() } else { format!(": {}", prefix(body, SHOWN_BYTES_MAX)) }
     };
 
     let (what, body) = match known.iter().find(|(code, ..)| *code == status) {
         Some((_, meaning, true)) => {
             let payload = payload(&text);
-            (format!("[{method} {path}][{status}] {name}{meaning} {}", json_text(cut(&payload))), String::new())
+            let shown = json_text(prefix(&payload, SHOWN_BYTES_MAX));
+            (format!("[{method} {path}][{status}] {name}{meaning} {shown}"), String::new())
         }
         Some((_, meaning, false)) => (format!("[{method} {path}][{status}] {name}{meaning}"), shown(&text)),
         None => (format!("[{method} {path}] {name} (status {status}): {{}}"), shown(&text)),
@@ -553,10 +554,6 @@ fn payload(text: &str) -> String {
         Ok(value) => value.get("message").and_then(serde_json::Value::as_str).unwrap_or(text).to_owned(),
         Err(_) => text.to_owned(),
     }
-}
-
-fn cut(text: &str) -> &str {
-    &text[..text.floor_char_boundary(SHOWN_BYTES_MAX)]
 }
 
 #[cfg(test)]

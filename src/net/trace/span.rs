@@ -15,7 +15,7 @@ use super::{
     context::Context,
     wire::{self, KeyValue, Kind, Value},
 };
-use crate::base::clock::Time;
+use crate::base::{clock::Time, text::prefix};
 
 /// The length to which error texts and attribute values are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
@@ -166,7 +166,7 @@ impl Span {
             let attributes = vec![attribute("exception.message", why.into())];
             let time_unix_nano = recording.now();
             details.events.push(wire::Event { time_unix_nano, name: "exception".to_owned(), attributes });
-            details.failure = Some(cut(why.to_owned()));
+            details.failure = Some(prefix(why, TEXT_BYTES_MAX).to_owned());
         });
     }
 
@@ -204,15 +204,10 @@ impl Span {
 
 fn attribute(key: &str, value: Value) -> KeyValue {
     let value = match value {
-        Value::Text(text) => Value::Text(cut(text)),
+        Value::Text(text) if text.len() > TEXT_BYTES_MAX => Value::Text(prefix(&text, TEXT_BYTES_MAX).to_owned()),
         other => other,
     };
     KeyValue::new(key, value)
-}
-
-fn cut(mut text: String) -> String {
-    text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
-    text
 }
 
 fn nanos(time: Time) -> u64 {

@@ -9,6 +9,7 @@ use std::fmt::{self, Display, Write as _};
 use askama::{Template, filters::HtmlSafe};
 
 use super::{link_end::url_at, times::Moment};
+pub use crate::base::text::cut;
 use crate::{
     alert::matcher::{MatchOp, Matcher},
     go::text::is_printable,
@@ -510,15 +511,6 @@ pub fn matcher_text(op: MatchOp, name: &str, value: &str) -> String {
     }
 }
 
-/// Truncates `text` to `chars` characters, and adds an ellipsis if anything was cut.
-#[must_use]
-pub fn cut(text: &str, chars: usize) -> String {
-    match text.char_indices().nth(chars) {
-        Some((at, _)) => format!("{}…", text.get(..at).unwrap_or_default()),
-        None => text.to_owned(),
-    }
-}
-
 /// Formats `n` with thousands separators.
 #[must_use]
 pub fn number(n: usize) -> String {
@@ -677,6 +669,5 @@ mod tests {
     fn numbers_have_thousands_separators() {
         assert_eq!(["999", "1,000", "1,234,567"], [999, 1_000, 1_234_567].map(number));
         assert_eq!((count(1, "alert", "alerts"), count(0, "alert", "alerts")), ("1 alert".into(), "0 alerts".into()));
-        assert_eq!((cut("abcdef", 3), cut("abc", 3)), ("abc…".into(), "abc".into()));
     }
 }
