@@ -21,10 +21,10 @@ pub struct Recording {
     pub config: &'static str,
 }
 
-pub const RELEASE_0_9_0: Recording = Recording {
-    plain: include_str!("../../../tests/stored/traffic-0.9.0/plain.txt"),
-    sealed: include_str!("../../../tests/stored/traffic-0.9.0/sealed.txt"),
-    config: include_str!("../../../tests/stored/traffic-0.9.0/config.json"),
+pub const RELEASE_0_10_0: Recording = Recording {
+    plain: include_str!("../../../tests/stored/traffic-0.10.0/plain.txt"),
+    sealed: include_str!("../../../tests/stored/traffic-0.10.0/sealed.txt"),
+    config: include_str!("../../../tests/stored/traffic-0.10.0/config.json"),
 };
 
 /// One recorded datagram, preface or frame.
@@ -76,7 +76,7 @@ impl Recording {
 fn released_messages_are_read_and_written_unchanged() {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
-    for (bytes, message) in RELEASE_0_9_0.messages() {
+    for (bytes, message) in RELEASE_0_10_0.messages() {
         assert_eq!(message.encode(), bytes.to_vec(), "{message:?}");
 
         kinds.insert(bytes[0]);
@@ -94,7 +94,7 @@ fn released_messages_are_read_and_written_unchanged() {
 #[test]
 fn released_sealed_datagrams_and_frames_are_opened() {
     let keyring = Keyring::new(vec![SecretKey::new(b"0123456789abcdef").unwrap()], Random::seeded(1));
-    let traffic = parse(RELEASE_0_9_0.sealed);
+    let traffic = parse(RELEASE_0_10_0.sealed);
     let sent = |channel, sender| -> Vec<&[u8]> {
         traffic
             .iter()

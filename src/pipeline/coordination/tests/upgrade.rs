@@ -9,7 +9,7 @@ use super::{
 };
 use crate::cluster::{
     codec::{Blob, decode},
-    tests::recorded::{self, RELEASE_0_9_0},
+    tests::recorded::{self, RELEASE_0_10_0},
 };
 
 // Message kinds, as in docs/developing/cluster-protocol.md.
@@ -32,7 +32,7 @@ fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
     }
 
     let mut seen = Vec::new();
-    for message in RELEASE_0_9_0.traffic().iter().filter_map(recorded::Sent::message) {
+    for message in RELEASE_0_10_0.traffic().iter().filter_map(recorded::Sent::message) {
         match message[0] {
             CALL => seen.push(round_trip::<PeerRequest>(payload(&message))),
             ANSWER => seen.extend(payload::<Option<Blob>>(&message).map(round_trip::<PeerResponse>)),
@@ -48,7 +48,7 @@ fn released_questions_answers_and_claims_are_read_and_written_unchanged() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_of_the_previous_release_joins_shares_its_state_and_is_not_repeated() {
-    let recording = RELEASE_0_9_0;
+    let recording = RELEASE_0_10_0;
     // The recorded node addresses its peer by name. Its alerts carry the hash of its configuration, and only a node
     // with the same one takes them.
     let world = World::named(["b", "c", "d"], recording.config, [recording.time() - START; 3]).await;
