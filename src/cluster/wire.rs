@@ -269,7 +269,7 @@ pub(super) enum Addressee {
 }
 
 /// The feature bits of a handshake: [`Heartbeat`] messages, memberlist's packets, and the scopes of digests. Every node
-/// has these features. A peer of 0.9.0 needs the field, because it finds the later ones by their position.
+/// has these features. The field cannot go, because a peer finds the later ones by their position.
 pub(super) const FEATURES: u64 = 0b111;
 
 /// The compressed form of a SWIM ping or ack that has no piggybacked updates. It is used only between processes that

@@ -60,9 +60,9 @@ pub struct Node {
     pub reload_failed: bool,
     /// Whether the node has recently rejected a post of alerts because the sender lacked permission.
     pub turns_alerts_away: bool,
-    /// When the node answered a post of alerts with 401. `None` if it has not, or not recently.
+    /// Whether the node has recently answered a post of alerts with 401.
     #[serde(skip)]
-    pub unauthorized_post: Option<When>,
+    pub has_unauthorized_post: bool,
     /// The parts of the configuration files that the node ignores.
     pub ignored_parts: Vec<String>,
     /// The secret files that the node cannot use.
@@ -81,13 +81,6 @@ pub struct Node {
     /// What the node has learned by asking all members, including itself. Empty for an Alertmanager.
     #[serde(skip)]
     pub reports: Vec<Report>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum When {
-    Recently,
-    /// At some time since the node's start. Release 0.9.0 tells no more.
-    SinceStart,
 }
 
 /// One member's entry in `/api/v2/carillon/reachability`.

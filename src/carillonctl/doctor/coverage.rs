@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    answers::{ALERTMANAGER, Node, NodeResponse, When},
+    answers::{ALERTMANAGER, Node, NodeResponse},
     examine::{list, named},
 };
 
@@ -36,11 +36,10 @@ pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
 
         warnings.extend(uncompared_destinations(name, node));
 
-        if let Some(when) = node.unauthorized_post {
-            let when = if when == When::Recently { "In the last 10 minutes" } else { "At some time since its start" };
+        if node.has_unauthorized_post {
             warnings.push(format!(
-                "{when}, {name} has refused posts of alerts with 401. Give their sender a login, which in Prometheus \
-                 is basic_auth. The node's log names the sender"
+                "In the last 10 minutes, {name} has refused posts of alerts with 401. Give their sender a login, which \
+                 in Prometheus is basic_auth. The node's log names the sender"
             ));
         }
 
@@ -67,9 +66,6 @@ pub(super) fn warnings(asked: &[NodeResponse]) -> Vec<String> {
 
 /// Returns a warning if `node` has destination files, and a peer that answers has not told it the hashes of its own.
 fn uncompared_destinations(name: &str, node: &Node) -> Option<String> {
-    // An older release compares none, not even with itself, and does not say whether it has any.
-    node.reports.iter().find(|report| report.name == node.name)?.other_destinations.as_ref()?;
-
     let uncompared = node.reports.iter().filter(|report| report.sees.is_some() && report.other_destinations.is_none());
     let peers: BTreeSet<&str> = uncompared.map(|report| report.name.as_str()).collect();
     (!peers.is_empty())
@@ -128,11 +124,10 @@ mod tests {
 
     #[test]
     fn destination_files_that_were_not_compared_count_neither_as_equal_nor_as_different() {
-        let old = json!({"name": "old", "sees": []});
-        let new = asked("new", json!([{"name": "new", "sees": [], "otherDestinations": []}, old, {"name": "down"}]));
-        let all = [new, asked("old", json!([{"name": "new", "sees": []}, old]))];
+        let own = json!({"name": "a", "sees": [], "otherDestinations": []});
+        let all = [asked("a", json!([own, {"name": "slow", "sees": []}, {"name": "down"}]))];
 
-        assert_eq!(warnings(&all), ["new could not compare its destination files with those of old"]);
+        assert_eq!(warnings(&all), ["a could not compare its destination files with those of slow"]);
         assert_eq!(remarks(&all), [""; 0]);
     }
 }

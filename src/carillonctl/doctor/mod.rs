@@ -16,7 +16,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use self::answers::{ALERTMANAGER, CARILLON, Delivery, Failure, Member, Node, NodeResponse, Report, When};
+use self::answers::{ALERTMANAGER, CARILLON, Delivery, Failure, Member, Node, NodeResponse, Report};
 use super::{
     args::{DoctorArgs, Output},
     context::Context,
@@ -186,7 +186,9 @@ fn node(status: &Status, metrics: BTreeMap<String, String>) -> Node {
         turns_alerts_away: metrics
             .get("alertmanager_alert_posts_forbidden_timestamp_seconds")
             .is_some_and(|at| is_recent(at)),
-        unauthorized_post: unauthorized_post(&metrics),
+        has_unauthorized_post: metrics
+            .get("alertmanager_alert_posts_unauthorized_timestamp_seconds")
+            .is_some_and(|at| is_recent(at)),
         reload_failed: metrics.get("alertmanager_config_last_reload_successful").is_some_and(|value| value == "0"),
         ignored_parts: status.config.ignored_parts.clone(),
         unusable_files: status.config.unusable_files.clone(),
@@ -201,15 +203,6 @@ fn node(status: &Status, metrics: BTreeMap<String, String>) -> Node {
 /// Whether a post of alerts that was refused at the Unix time `at` is still worth reporting.
 fn is_recent(at: &str) -> bool {
     at.parse().is_ok_and(|at| access::turns_alerts_away(at, Clock::system().now().timestamp()))
-}
-
-fn unauthorized_post(metrics: &BTreeMap<String, String>) -> Option<When> {
-    if let Some(at) = metrics.get("alertmanager_alert_posts_unauthorized_timestamp_seconds") {
-        return is_recent(at).then_some(When::Recently);
-    }
-
-    let count = metrics.get("alertmanager_alert_posts_failed_total{code=\"401\"}")?;
-    (count != "0").then_some(When::SinceStart)
 }
 
 /// Returns the label sets, in braces, of the series of the metric `name` whose value is above 0.
@@ -228,16 +221,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_post_that_got_401_is_reported_while_it_is_recent_or_its_time_is_unknown() {
-        let count = |count: &str| ("alertmanager_alert_posts_failed_total{code=\"401\"}".to_owned(), count.to_owned());
-        let ago = |seconds: i64| {
-            let at = Clock::system().now().timestamp() - seconds;
-            ("alertmanager_alert_posts_unauthorized_timestamp_seconds".to_owned(), at.to_string())
-        };
+    fn a_refused_post_is_reported_only_while_it_is_recent() {
+        let ago = |seconds: i64| (Clock::system().now().timestamp() - seconds).to_string();
 
-        assert_eq!(unauthorized_post(&[count("5"), ago(10)].into()), Some(When::Recently));
-        assert_eq!(unauthorized_post(&[count("5"), ago(700)].into()), None);
-        assert_eq!(unauthorized_post(&[count("5")].into()), Some(When::SinceStart));
-        assert_eq!(unauthorized_post(&[count("0")].into()), None);
+        assert!(is_recent(&ago(10)));
+        assert!(!is_recent(&ago(700)));
+        assert!(!is_recent("0"), "no post was refused");
     }
 }

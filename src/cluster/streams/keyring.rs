@@ -60,7 +60,7 @@ impl SecretKey {
     /// # Errors
     /// Fails if there is no secret, if there are more than two, if one is too short, or if the lines are unclear.
     pub fn parse(text: &str) -> Result<Vec<Self>, KeyError> {
-        // To split there would give another key than a peer of 0.9.0 derives from the same file.
+        // Such a file would count as one line, and so give another key than its copy with other line ends.
         if text.lines().any(|line| line.trim().contains('\r')) {
             return Err(KeyError::CarriageReturn);
         }

@@ -99,8 +99,8 @@ impl ConfigHashes {
         self.destinations.load().as_ref().and_then(|hash| hash(labels))
     }
 
-    /// Returns the hash of the configuration file's bytes. A peer of 0.9.0 needs it, because it takes a missing one for
-    /// an equal configuration.
+    /// Returns the hash of the configuration file's bytes. A peer whose content differs reports this hash for the node,
+    /// and takes a missing one for an equal configuration.
     pub fn text(&self) -> u64 {
         self.text.load(Ordering::Relaxed)
     }

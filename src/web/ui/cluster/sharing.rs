@@ -61,7 +61,7 @@ pub fn destinations_note(cluster: &ClusterStatus, reports: &[ReachabilityReport]
     ))
 }
 
-/// Returns a remark on the peers that answer, but do not tell their destination files, as an older release does not.
+/// Returns a remark on the peers that answer, but have not told their destination files in time.
 pub fn uncompared_note(cluster: &ClusterStatus, reports: &[ReachabilityReport]) -> Option<Html> {
     let uncompared = reports.iter().filter(|report| report.sees.is_some() && report.other_destinations.is_none());
     let names: Vec<Html> = uncompared.map(|report| node_name(cluster, &report.node)).collect();
