@@ -1,4 +1,4 @@
-# The image: docker build -f deploy/docker/Dockerfile -t carillon:v0.35.1-carillon.0.10.0 .   (from the root of the repository)
+# The image: docker build -f deploy/docker/Dockerfile -t carillon:v0.35.1-carillon.0.11.0 .   (from the root of the repository)
 #
 # Paths, entry point, arguments, user and port are those of the well-known Alertmanager image, so that it can take
 # its place: /bin/alertmanager, /bin/amtool, /etc/alertmanager/alertmanager.yml, /alertmanager, nobody, 9093.

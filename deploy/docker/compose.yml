@@ -6,7 +6,7 @@
 name: carillon
 
 x-node: &node
-  image: carillon:v0.35.1-carillon.0.10.0
+  image: carillon:v0.35.1-carillon.0.11.0
   healthcheck:
     test: ["CMD", "wget", "-q", "--spider", "http://localhost:9093/-/healthy"]
     interval: 5s

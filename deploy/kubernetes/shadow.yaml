@@ -7,7 +7,7 @@ spec:
   automountServiceAccountToken: false
   containers:
     - name: shadow
-      image: registry.example.org/carillon:v0.35.1-carillon.0.10.0
+      image: registry.example.org/carillon:v0.35.1-carillon.0.11.0
       command: [sh, -ec]
       args:
         - |

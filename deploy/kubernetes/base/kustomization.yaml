@@ -15,7 +15,7 @@ images:
   # Yours: deploy/docker/Dockerfile builds it. Each release has its own tag, so that applying it replaces the pods.
   - name: carillon
     newName: registry.example.org/carillon
-    newTag: v0.35.1-carillon.0.10.0
+    newTag: v0.35.1-carillon.0.11.0
 configMapGenerator:
   - name: carillon-config
     files:

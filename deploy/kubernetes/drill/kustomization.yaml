@@ -9,4 +9,4 @@ resources:
 images:
   - name: carillon
     newName: registry.example.org/carillon
-    newTag: v0.35.1-carillon.0.10.0
+    newTag: v0.35.1-carillon.0.11.0

@@ -1,7 +1,7 @@
 # Values for a new release of the community chart `alertmanager`. For a running one, see docs/kubernetes.md.
 image:
   repository: registry.example.org/carillon
-  tag: v0.35.1-carillon.0.10.0
+  tag: v0.35.1-carillon.0.11.0
 
 replicaCount: 3
 podAntiAffinity: soft

@@ -8,7 +8,7 @@ alertmanager:
     image:
       registry: registry.example.org
       repository: carillon
-      tag: v0.35.1-carillon.0.10.0
+      tag: v0.35.1-carillon.0.11.0
     replicas: 3
     # Empty: the operator's own, NAMESPACE/NAME. Set one if clusters of two sites with the same names can reach each other.
     clusterLabel: ""
