@@ -106,7 +106,7 @@ def as_json(settings):
 
 @dataclasses.dataclass
 class Differs:
-    """Alertmanager accepts it; Carillon refuses it with these words (docs/differences.md)."""
+    """Alertmanager accepts it; Carillon refuses it with these words (docs/developing/rare-differences.md)."""
 
     words: str
 
