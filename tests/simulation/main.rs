@@ -35,6 +35,7 @@ mod diff;
 mod faults;
 mod flushes;
 mod frozen;
+mod history;
 mod idle;
 mod judge;
 mod knowledge;

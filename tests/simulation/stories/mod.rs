@@ -29,7 +29,7 @@ mod rehearsals;
 mod reloads;
 mod shipped_rules;
 mod silence_ends;
-mod site;
+pub mod site;
 mod storm;
 mod timeline;
 mod why;

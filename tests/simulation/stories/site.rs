@@ -176,7 +176,7 @@ impl Site {
         Site::warmed_up(nodes, config, false, seed, Some(notifier))
     }
 
-    fn warmed_up(nodes: usize, config: &str, is_calm: bool, seed: u64, notifier: Option<NotifierOf>) -> Site {
+    pub fn warmed_up(nodes: usize, config: &str, is_calm: bool, seed: u64, notifier: Option<NotifierOf>) -> Site {
         let together = if nodes == 1 { Together::Not } else { Together::Cluster };
         let scenario =
             Scenario { nodes, seed, gc_interval: 30 * SECOND, ..Scenario::drawn(1, CLASSES[0], together, 10) };
@@ -221,6 +221,10 @@ impl Site {
 
     pub fn now(&self) -> u64 {
         (self.now - WARM_UP) / SECOND
+    }
+
+    pub fn now_in_millis(&self) -> Ms {
+        self.now - WARM_UP
     }
 
     fn step(&mut self) {
@@ -275,6 +279,17 @@ impl Site {
         self.assert_may_fail();
         self.around.net.kill(self.nodes[node].ip);
         self.nodes[node].kill(&mut Rng::new(1, 1));
+    }
+
+    /// Stops a node cleanly, and waits until it is gone.
+    pub fn shut_down(&mut self, node: usize) {
+        self.nodes[node].leave();
+        let deadline = self.now() + 30;
+        while !self.nodes[node].has_left() {
+            assert!(self.now() < deadline, "node {node} does not stop");
+            self.step();
+        }
+        self.kill(node);
     }
 
     /// Stops a node, as SIGSTOP does. Prometheus does not reach it.
@@ -363,7 +378,7 @@ impl Site {
         }
     }
 
-    fn running(&self) -> Vec<usize> {
+    pub fn running(&self) -> Vec<usize> {
         self.nodes.iter().filter(|node| node.program().is_some()).map(|node| node.index).collect()
     }
 

@@ -1,0 +1,133 @@
+//! Holds the answers of one round against the truth.
+
+mod failures;
+mod firings;
+mod lines;
+mod mutes;
+mod notifications;
+mod report;
+mod summary;
+mod tests;
+mod untold;
+mod why;
+
+use std::fmt;
+
+use self::lines::Line;
+use super::{
+    play::{Answer, Course, Round},
+    truth::Truth,
+};
+
+/// An event at the wrong time is both lost and invented.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Harm {
+    FiringLost,
+    FiringInvented,
+    EndLost,
+    EndInvented,
+    NotificationLost,
+    NotificationInvented,
+    /// A notification or a failure is listed with other alerts than it had.
+    WrongAlerts,
+    WrongAttempts,
+    WrongError,
+    MuteLost,
+    MuteInvented,
+    SpansDelivery,
+    SpansEnd,
+    /// A period's timeline is not that part of the whole one.
+    PartDiffers,
+    WhyDiffers,
+    ReportDiffers,
+    WrongRepeats,
+    NeedlessGap,
+    WrongSummary,
+    UntoldLost,
+    UntoldInvented,
+    UntoldOutOfOrder,
+    WrongCause,
+    /// Nobody was told of a firing, and the judge knows no reason. Then a page is lost, whatever the answer says.
+    NoTrueCause,
+    /// An answer has no `summary` or no `untold`.
+    NoOutcome,
+    /// A line has only in its text what it should have as a field.
+    FieldAbsent,
+    Panic,
+}
+
+pub struct Finding {
+    pub harm: Harm,
+    pub text: String,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.harm, self.text)
+    }
+}
+
+/// The findings in one answer.
+struct Verdict<'c> {
+    answer: &'c Answer,
+    may_lack: bool,
+    findings: Vec<Finding>,
+}
+
+impl Verdict<'_> {
+    fn wrong(&mut self, harm: Harm, what: impl fmt::Debug) {
+        self.findings.push(Finding { harm, text: format!("{}: {what:?}", self.answer) });
+    }
+
+    fn lacks(&mut self, harm: Harm, what: impl fmt::Debug) {
+        if !self.may_lack {
+            self.wrong(harm, what);
+        }
+    }
+}
+
+fn findings(course: &Course, answer: &Answer, check: impl FnOnce(&Truth<'_>, &mut Verdict<'_>)) -> Vec<Finding> {
+    let truth = Truth::at(course, answer);
+    let mut verdict = Verdict { answer, may_lack: truth.may_lack, findings: Vec::new() };
+    check(&truth, &mut verdict);
+    verdict.findings
+}
+
+pub fn judge(course: &Course, round: &Round) -> Vec<Finding> {
+    let mut all = findings(course, &round.timeline, timeline);
+
+    if let Some(answer) = &round.report {
+        all.extend(findings(course, answer, |truth, verdict| {
+            report::check(truth, verdict);
+            untold::check(truth, verdict);
+            gaps(truth, verdict);
+        }));
+    }
+
+    if let Some([whole, why]) = &round.whole_and_why {
+        let lines = Line::all_of(&whole.body);
+        all.extend(findings(course, whole, timeline));
+        all.extend(findings(course, &round.timeline, |truth, verdict| mutes::check_part(truth, &lines, verdict)));
+        all.extend(findings(course, why, |truth, verdict| why::check(truth, &lines, verdict)));
+    }
+    all
+}
+
+fn timeline(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
+    let lines = Line::all_of(&truth.answer.body);
+    firings::check(truth, &lines, verdict);
+    notifications::check(truth, &lines, verdict);
+    failures::check(truth, &lines, verdict);
+    mutes::check(truth, &lines, verdict);
+    summary::check(truth, verdict);
+    untold::check(truth, verdict);
+    gaps(truth, verdict);
+}
+
+/// No question reaches back to before the start of the nodes.
+fn gaps(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
+    let gaps = &truth.answer.body["gaps"];
+    if truth.fault.is_none() && gaps.as_array().is_none_or(|gaps| !gaps.is_empty()) {
+        verdict.wrong(Harm::NeedlessGap, gaps);
+    }
+}
