@@ -4,6 +4,7 @@
 //! its end. An end is *explicit* if a sender resolved the alert. Otherwise the alert *expires* when its `endsAt`
 //! passes. A *record* is a copy of an alert that comes from a peer or from the disk.
 
+pub mod alarm_text;
 mod bounds;
 pub mod distinct;
 pub mod firings;

@@ -2,7 +2,7 @@
 //! not depend on these levels.
 
 /// The level of an alert's `severity` label. The most severe level sorts first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
     Critical,
     /// The severity between critical and warning, as in the scale critical, high, medium, low.

@@ -91,6 +91,7 @@ impl Opened {
         let limits = DecisionsConfig { bytes_max: options.decisions_bytes_max, age_max: options.decisions_age_max };
         let decisions = Decisions::open(limits, &name, store.disk(), clock, metrics, machine.writer);
         state.silences.set_recorder(decisions.silence_recorder());
+        decisions.watch(&state.alerts);
 
         let coordinator = options.cluster.as_ref().map(|cluster| {
             Coordinator::new(CoordinatorParts {

@@ -157,11 +157,26 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
         writeln!(out, "Heartbeats and drills are left out: {}. --heartbeats counts them.", report.heartbeats_left_out)?;
     }
 
+    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
     if report.receivers.is_empty() {
-        return Ok(writeln!(out, "\nNobody was notified.")?);
+        writeln!(out, "\nNobody was notified.")?;
+    } else {
+        print_tables(report, &options, shown, out)?;
     }
 
-    let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
+    if report.untold.untold_count > 0 {
+        writeln!(out, "\n{}:\n- {}", report.untold.title(), report.untold.lines(shown).join("\n- "))?;
+    }
+    if !report.idle_receivers.is_empty() {
+        let mut names = Vec::from_iter(report.idle_receivers.iter().take(shown).cloned());
+        let more = report.idle_receivers.len() - names.len();
+        names.extend((more > 0).then(|| format!("and {more} more: -o extended has all")));
+        write!(out, "\n{}", wrapped(&format!("Receivers that got nothing: {}", names.join(", ")), "    "))?;
+    }
+    Ok(())
+}
+
+fn print_tables(report: &Report, options: &ReportOptions, shown: usize, out: &mut dyn Write) -> Result<(), CtlError> {
     let mut table = Table::default();
     add_receivers(&mut table, report);
     table.open_row(&[]);

@@ -1,6 +1,7 @@
 //! Decides which file the decision log is written to, and which files are removed. Does no I/O.
 //!
-//! A file's name has a sequence number and the time of its first decision, so that its age is known without reading it.
+//! A file's name has its share, a sequence number and the time of its first record, so that its age is known without
+//! reading it. Releases before 0.11.0 ignore the files of firings and silences.
 
 use std::collections::VecDeque;
 
@@ -10,12 +11,54 @@ use crate::base::clock::Time;
 
 /// The directory in the storage path that holds the files of the decision log.
 pub const DIRECTORY: &str = "decisions";
-/// The number of files that the log is divided into. Each file gets an equal share of the size and age limits.
+/// The number of files that a share is divided into. Each file gets an equal part of the size and age limits.
 const FILES: u64 = 16;
 const FILE_BYTES_MIN: u64 = 64 << 10;
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
-/// The maximum total size and the maximum age of the decision log.
+/// A part of the log that has its own files, so that its records cannot push the notifications out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Share {
+    Decisions,
+    Silences,
+    Firings,
+}
+
+impl Share {
+    pub const ALL: [Share; 3] = [Share::Decisions, Share::Silences, Share::Firings];
+
+    /// Each share has its own range of ids, so that one number says where a search through several shares continues.
+    #[must_use]
+    pub fn first_id(self) -> u64 {
+        (self as u64) << 60
+    }
+
+    #[must_use]
+    pub fn of_id(id: u64) -> Self {
+        Share::ALL.into_iter().rfind(|share| share.first_id() <= id).unwrap_or(Share::Decisions)
+    }
+
+    /// Returns the bounds of this share in a log with the bounds `whole`. Decisions get what the others leave.
+    #[must_use]
+    pub fn bounds(self, whole: Bounds) -> Bounds {
+        let parts = match self {
+            Share::Decisions => 1,
+            Share::Silences => 8,
+            Share::Firings => 4,
+        };
+        Bounds { bytes: whole.bytes / parts, ..whole }
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            Share::Decisions => "",
+            Share::Silences => "silences.",
+            Share::Firings => "firings.",
+        }
+    }
+}
+
+/// The maximum total size and the maximum age of the decision log, or of a share.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub bytes: u64,
@@ -34,6 +77,7 @@ impl Bounds {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
+    pub share: Share,
     number: u64,
     /// The start of the period that the file covers, in milliseconds since 1970.
     began: i64,
@@ -43,13 +87,19 @@ pub struct File {
 impl File {
     #[must_use]
     pub fn name(&self) -> String {
-        format!("{DIRECTORY}/{:010}-{}", self.number, self.began)
+        format!("{DIRECTORY}/{}{:010}-{}", self.share.prefix(), self.number, self.began)
     }
 
-    /// Parses a file's `name`, given without the directory. Returns `None` if the file does not belong to the log.
-    fn parse(name: &str, bytes: u64) -> Option<Self> {
-        let (number, began) = name.split_once('-')?;
-        Some(File { number: number.parse().ok()?, began: began.parse().ok()?, bytes })
+    /// Parses a file's `name`, given without the directory. Returns `None` if the file does not belong to `share`.
+    fn parse(share: Share, name: &str, bytes: u64) -> Option<Self> {
+        let (number, began) = name.strip_prefix(share.prefix())?.split_once('-')?;
+        Some(File { share, number: number.parse().ok()?, began: began.parse().ok()?, bytes })
+    }
+
+    /// Whether this is the first file that its share has ever had.
+    #[must_use]
+    pub fn is_first(&self) -> bool {
+        self.number == 1
     }
 
     #[must_use]
@@ -58,9 +108,10 @@ impl File {
     }
 }
 
-/// The files of the log, oldest first.
+/// The files of one share, oldest first.
 #[derive(Debug)]
 pub struct Files {
+    share: Share,
     bounds: Bounds,
     list: VecDeque<File>,
     bytes: u64,
@@ -69,11 +120,16 @@ pub struct Files {
 impl Files {
     /// Builds the list from the names and sizes in a directory `listing`. Unrelated files are ignored.
     #[must_use]
-    pub fn of(listing: Vec<(String, u64)>, bounds: Bounds) -> Self {
-        let mut list: Vec<File> = listing.iter().filter_map(|(name, bytes)| File::parse(name, *bytes)).collect();
+    pub fn of(share: Share, listing: &[(String, u64)], whole: Bounds) -> Self {
+        let mut list = Vec::from_iter(listing.iter().filter_map(|(name, bytes)| File::parse(share, name, *bytes)));
         list.sort_by_key(|file| file.number);
         let bytes = list.iter().map(|file| file.bytes).sum();
-        Files { bounds, list: list.into(), bytes }
+        Files { share, bounds: share.bounds(whole), list: list.into(), bytes }
+    }
+
+    #[must_use]
+    pub fn bytes_max(&self) -> u64 {
+        self.bounds.bytes
     }
 
     /// Whether it is time for a new log file: the newest one is too old, or will be full once `bytes` more are written.
@@ -92,7 +148,7 @@ impl Files {
         }
 
         let number = self.list.back().map_or(1, |last| last.number + 1);
-        let file = File { number, began: begins.unwrap_or(now).timestamp_millis(), bytes: 0 };
+        let file = File { share: self.share, number, began: begins.unwrap_or(now).timestamp_millis(), bytes: 0 };
         self.list.push_back(file.clone());
         file
     }
@@ -162,23 +218,25 @@ mod tests {
 
     #[test]
     fn names_are_parsed_and_other_files_ignored() {
-        let file = File { number: 7, began: 1_800_000_000_000, bytes: 5 };
+        let file = File { share: Share::Decisions, number: 7, began: 1_800_000_000_000, bytes: 5 };
         let name = file.name();
         let listing = vec![
             (name.strip_prefix("decisions/").unwrap().to_owned(), 5),
             ("0000000003-12".to_owned(), 1),
             ("readme".to_owned(), 9),
             ("x-y".to_owned(), 9),
+            ("firings.0000000004-12".to_owned(), 2),
         ];
 
-        let files = Files::of(listing, BOUNDS);
+        assert_eq!(Files::of(Share::Firings, &listing, BOUNDS).bytes(), 2);
+        let files = Files::of(Share::Decisions, &listing, BOUNDS);
         assert_eq!(files.newest_first().map(|file| file.number).collect::<Vec<_>>(), [7, 3]);
         assert_eq!((files.bytes(), files.oldest().map(|file| file.number)), (6, Some(3)));
     }
 
     #[test]
     fn a_full_or_old_file_is_followed_by_another() {
-        let mut files = Files::of(vec![], BOUNDS);
+        let mut files = Files::of(Share::Decisions, &[], BOUNDS);
         assert_eq!(write(&mut files, 100, at(0)), (0, 1));
         assert_eq!(write(&mut files, 100, at(60)), (0, 1));
         assert_eq!(write(&mut files, FILE_BYTES_MIN, at(61)), (0, 2), "old");
@@ -192,7 +250,7 @@ mod tests {
 
     #[test]
     fn the_oldest_file_is_removed_when_the_log_is_too_large() {
-        let mut files = Files::of(vec![], BOUNDS);
+        let mut files = Files::of(Share::Decisions, &[], BOUNDS);
         let mut gone = 0;
         for _ in 0..100 {
             gone += write(&mut files, FILE_BYTES_MIN, at(0)).0;
@@ -203,7 +261,7 @@ mod tests {
 
     #[test]
     fn the_oldest_file_is_removed_when_all_in_it_is_too_old() {
-        let mut files = Files::of(vec![], BOUNDS);
+        let mut files = Files::of(Share::Decisions, &[], BOUNDS);
         for hour in 0..3 {
             write(&mut files, 1, at(90 * hour));
         }

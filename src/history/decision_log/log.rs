@@ -8,18 +8,19 @@ use std::{collections::HashMap, sync::Arc};
 use bytes::Bytes;
 
 use super::{
-    files::{Bounds, DIRECTORY, File, Files},
+    files::{Bounds, DIRECTORY, File, Files, Share},
     frame,
+    queue::Taken,
     repeats::Repeat,
-    wire::Records,
+    wire::{DecisionMessage, Records},
 };
 use crate::base::{clock::Time, metrics::Metrics, storage::Disk};
 
 pub struct Log {
     disk: Arc<dyn Disk>,
     metrics: Arc<Metrics>,
-    bytes_max: u64,
-    files: Files,
+    /// The files of each share, in the order of [`Share::ALL`].
+    files: [Files; 3],
     /// Lets a search for old decisions skip newer files without reading them again. By file name, it caches the file's
     /// lowest decision id and its counts of repeated decisions from older files. The newest file is not cached, nor is
     /// a file with more than [`SUMMARY_REPEATS_MAX`] such counts.
@@ -53,8 +54,7 @@ impl Log {
         let log = Log {
             disk,
             metrics,
-            bytes_max: bounds.bytes,
-            files: Files::of(listing, bounds),
+            files: Share::ALL.map(|share| Files::of(share, &listing, bounds)),
             summaries: HashMap::new(),
             failing: false,
             has_logged_damage: false,
@@ -63,21 +63,18 @@ impl Log {
         log
     }
 
-    /// Returns the id and the time of the newest decision in the files.
-    pub fn newest(&mut self) -> Option<(u64, Time)> {
-        let files: Vec<File> = self.files.newest_first().cloned().collect();
-        files.iter().find_map(|file| {
-            let last = self.read(file)?.messages().next_back()?;
-            Some((last.id, last.at()))
-        })
+    /// Returns the newest record in the files of `share`.
+    pub fn newest(&mut self, share: Share) -> Option<DecisionMessage> {
+        self.files(share).iter().find_map(|file| self.read(file)?.messages().next_back())
     }
 
-    pub fn oldest(&self) -> Option<Time> {
-        self.files.oldest().map(File::began)
+    pub fn oldest(&self, share: Share) -> Option<&File> {
+        self.files[share as usize].oldest()
     }
 
-    pub fn files(&self) -> Vec<File> {
-        self.files.newest_first().cloned().collect()
+    /// Returns the files of `share`, newest first.
+    pub fn files(&self, share: Share) -> Vec<File> {
+        self.files[share as usize].newest_first().cloned().collect()
     }
 
     /// Reads the intact blocks of `file`. Returns `None` if the file was removed or cannot be read.
@@ -115,36 +112,39 @@ impl Log {
 
         let records = self.read(file)?;
         let first = records.first();
-        let repeats: Vec<Repeat> = records.repeats.iter().filter(|repeat| repeat.id < first).copied().collect();
+        let repeats: Vec<Repeat> = records.repeats.iter().filter(|repeat| repeat.id < first).cloned().collect();
 
-        let is_finished = self.files.newest_first().skip(1).any(|other| other.name() == file.name());
+        let is_finished =
+            self.files[file.share as usize].newest_first().skip(1).any(|other| other.name() == file.name());
         if is_finished && repeats.len() <= SUMMARY_REPEATS_MAX {
             self.summaries.insert(file.name(), Summary { first, repeats });
         }
         Some(records)
     }
 
-    /// Whether a new file must be begun after `bytes` more are written to the last file.
-    pub fn is_full_with(&self, bytes: usize, now: Time) -> bool {
-        self.files.is_full_with(bytes as u64, now)
+    /// Whether a new file must be begun after `bytes` more are written to the last file of `share`.
+    pub fn is_full_with(&self, share: Share, bytes: usize, now: Time) -> bool {
+        self.files[share as usize].is_full_with(bytes as u64, now)
     }
 
-    /// Appends `blocks` to the last file, or to a new file if `begins` gives the time of its first decision.
+    /// Appends `taken` to the last file of `share`, or to a new one.
     ///
     /// Returns `false` if the blocks could not be written. The file may then end with an incomplete block.
-    pub fn append(&mut self, blocks: &[u8], begins: Option<Time>, now: Time) -> bool {
-        let bytes = blocks.len() as u64;
-        let file = self.files.last_or_new(begins, now);
-        if file.bytes + bytes > self.bytes_max {
+    pub fn append(&mut self, share: Share, taken: &Taken, now: Time) -> bool {
+        let bytes = taken.blocks.len() as u64;
+        let others = if share == Share::Decisions { self.bytes_beside_decisions() } else { 0 };
+        let files = &mut self.files[share as usize];
+        let file = files.last_or_new(taken.begins_file.then_some(taken.began), now);
+        if file.bytes + bytes + others > files.bytes_max() {
             self.metrics.limit_reached_total.with_label_values(&["decision_size"]).inc();
             return false;
         }
 
-        self.make_room(bytes, now);
-        let written = self.disk.append(&file.name(), blocks);
+        self.make_room(share, bytes, now);
+        let written = self.disk.append(&file.name(), &taken.blocks);
         match &written {
             Ok(()) => {
-                self.files.grown(bytes);
+                self.files[share as usize].grown(bytes);
                 self.failing = false;
             }
             Err(error) => {
@@ -163,12 +163,24 @@ impl Log {
 
     /// Removes files that are too old.
     pub fn expire(&mut self, now: Time) {
-        self.make_room(0, now);
+        for share in [Share::Silences, Share::Firings] {
+            self.make_room(share, 0, now);
+        }
         self.show_size();
     }
 
-    fn make_room(&mut self, bytes: u64, now: Time) {
-        for file in self.files.expire(bytes, now) {
+    fn bytes_beside_decisions(&self) -> u64 {
+        self.files[Share::Silences as usize].bytes() + self.files[Share::Firings as usize].bytes()
+    }
+
+    /// Makes room for `bytes` more in `share`, and in the whole log.
+    fn make_room(&mut self, share: Share, bytes: u64, now: Time) {
+        let mut gone =
+            if share == Share::Decisions { Vec::new() } else { self.files[share as usize].expire(bytes, now) };
+        let others = self.bytes_beside_decisions();
+        gone.extend(self.files[Share::Decisions as usize].expire(bytes + others, now));
+
+        for file in gone {
             self.summaries.remove(&file.name());
             if let Err(error) = self.disk.remove(&file.name()) {
                 tracing::warn!(component = "decisions", file = self.disk.path_of(&file.name()), err = %error,
@@ -178,6 +190,8 @@ impl Log {
     }
 
     fn show_size(&self) {
-        self.metrics.decisions_size_bytes.set(i64::try_from(self.files.bytes()).unwrap_or(i64::MAX));
+        self.metrics
+            .decisions_size_bytes
+            .set(i64::try_from(self.files.iter().map(Files::bytes).sum::<u64>()).unwrap_or(i64::MAX));
     }
 }

@@ -5,21 +5,21 @@
 //! in a row form a *run* ([`Run`]), of which only the first is logged and the rest are counted. A task writes the
 //! decisions to numbered files in the storage path, which are limited in total size and in age. A [`Reader`] returns
 //! pages of the decisions that match a [`Query`], from this node or from all nodes. The log also keeps the changes of
-//! silences (`silence_changes`), for the queries that ask for them.
+//! silences (`silence_changes`) and the starts and ends of firings (`firings`), each in a bounded share of its size.
 //!
 //! This module handles names, label sets and times, and knows nothing of the dispatcher, the cluster or HTTP. No
 //! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, and a metric or a log
 //! message reports the loss.
 
-mod dictionary;
 mod files;
+mod firings;
 mod frame;
-mod label_bytes;
 mod log;
 mod merge;
 mod model;
 mod peer_query;
 mod query;
+mod queue;
 mod read_limiter;
 mod reader;
 mod recent;
@@ -43,28 +43,30 @@ use chrono::TimeDelta;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 
-use self::{
-    files::Bounds,
-    log::Log,
-    recent::RecentFirings,
-    repeats::{Repeat, Runs},
-    scan::Scan,
-    silence_activity::{ActivityIndex, Silenced},
-    wire::Dictionary,
-};
 pub use self::{
     files::DIRECTORY,
+    firings::RoutesOf,
     merge::{Cursor, NoCursor},
     model::{
-        ALERTS_MAX, Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Slot, Status, Totals,
-        UnknownOutcome, Why,
+        ALERTS_MAX, Alert, Attempt, Break, BreakCause, Claim, Counted, Decision, Fact, Group, Logged, Muted, Outcome,
+        Phase, Reported, Routed, Slot, Status, Totals, UnknownOutcome, Why,
     },
-    query::{LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
+    query::{Beyond, LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
     read_limiter::{DownloadPermit, HistoryPermit, ReadLimiter},
-    reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reader, Subject},
+    reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reach, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
     repeats::{Run, Signature},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
+};
+use self::{
+    files::{Bounds, Share},
+    log::Log,
+    queue::{BATCH_BYTES, Queue},
+    recent::RecentFirings,
+    repeats::{First, Repeat, Runs},
+    scan::Scan,
+    silence_activity::ActivityIndex,
+    wire::Dictionary,
 };
 use crate::{
     alert::Fingerprint,
@@ -74,22 +76,11 @@ use crate::{
         storage::{Disk, WriterMode},
         tasks::vital,
     },
+    state::alert_store::{Alerts, FiringNote},
 };
 
 /// How long the writer waits after a decision is queued, so that it can write several decisions together.
 const WRITE_DELAY: Duration = Duration::from_secs(1);
-/// The size of the queue in bytes above which the writer does not wait for [`WRITE_DELAY`].
-const BATCH_BYTES: usize = 256 << 10;
-/// The size in bytes of unwritten decisions that indicates a burst. At this size, the queue's buffer grows to
-/// [`SPARE_MAX`] bytes in one step.
-const BURST_BYTES: usize = 16 << 10;
-/// The size in bytes of the buffer that is reserved for a burst of decisions, and kept for reuse.
-const SPARE_MAX: usize = 1 << 20;
-/// The maximum size of the queue in bytes. Further decisions are dropped.
-const QUEUE_BYTES_MAX: usize = 8 << 20;
-/// The size in bytes above which a new block is begun. A block is the checksummed unit of a log file, so damage loses
-/// whole blocks.
-const BLOCK_BYTES: usize = 128 << 10;
 /// The time between two clean-ups, which remove old log files and the counters of decisions that no longer repeat.
 const CLEAN_UP_INTERVAL: Duration = Duration::from_secs(600);
 /// The log keeps a counter for each decision that may repeat. With more counters than this, unused ones are removed
@@ -122,7 +113,15 @@ struct Inner {
     mode: WriterMode,
     /// The maximum age of the decisions that searches return.
     age_max: TimeDelta,
-    queue: Mutex<Queue>,
+    opened_at: Time,
+    /// The queue of each share, in the order of [`Share::ALL`].
+    queues: [Mutex<Queue>; 3],
+    cleaned_up: Mutex<Option<Time>>,
+    /// The time in which records were dropped, until the log has a record of that.
+    lost: Mutex<Option<Break>>,
+    alerts: OnceLock<Arc<Alerts>>,
+    routes: Mutex<Option<RoutesOf>>,
+    is_closed: Mutex<bool>,
     runs: Mutex<Runs>,
     /// When each silence last muted alerts. Code that also locks `runs` must lock `runs` first.
     activity: Mutex<ActivityIndex>,
@@ -143,55 +142,6 @@ struct Wake {
     queued: Notify,
     /// Signals that the writer should skip the rest of [`WRITE_DELAY`].
     write_now: Notify,
-}
-
-/// The encoded decisions that wait to be written. Decisions are encoded as soon as they are queued, because keeping
-/// their labels alive would cost more.
-#[derive(Debug, Default)]
-struct Queue {
-    blocks: Vec<u8>,
-    /// An empty, already allocated buffer. It takes the next decisions when the writer task takes the filled buffer
-    /// away.
-    spare: Vec<u8>,
-    /// The offset in the queue's buffer of the block that decisions are still being appended to. `None` if all blocks
-    /// are complete.
-    open: Option<usize>,
-    dictionary: Dictionary,
-    /// Whether the queued decisions must start a new log file, rather than be appended to the current one.
-    begins_file: bool,
-    /// The time of the oldest queued decision, which becomes the start time of a new file. For the first file of a new
-    /// log, it is the time at which the log was opened.
-    began: Option<Time>,
-    /// The id of the newest decision.
-    id: u64,
-    newest: Option<Time>,
-    cleaned_up: Option<Time>,
-}
-
-impl Queue {
-    /// Returns the buffer to which the next decision is appended, and the dictionary that encodes it. First begins a
-    /// new block, the checksummed unit of a file, if the current one is full or there is none.
-    fn block(&mut self, node: &str) -> (&mut Vec<u8>, &mut Dictionary) {
-        if self.open.is_some_and(|head| self.blocks.len() - head > BLOCK_BYTES) {
-            self.close_block();
-        }
-        if self.open.is_none() {
-            self.open = Some(frame::begin(&mut self.blocks));
-            self.dictionary.begin(&mut self.blocks, node);
-        }
-
-        if self.blocks.len() > BURST_BYTES {
-            // Reserve once for the whole burst, since each reallocation copies the buffer.
-            self.blocks.reserve_exact(SPARE_MAX.saturating_sub(self.blocks.len()));
-        }
-        (&mut self.blocks, &mut self.dictionary)
-    }
-
-    fn close_block(&mut self) {
-        if let Some(head) = self.open.take() {
-            frame::end(&mut self.blocks, head);
-        }
-    }
 }
 
 impl fmt::Debug for Decisions {
@@ -226,10 +176,8 @@ impl Decisions {
 
         let bounds = Bounds { bytes: config.bytes_max, age: age_max };
         let mut log = Log::open(Arc::clone(disk), Arc::clone(metrics), bounds);
-        log.expire(clock.now());
-        let (id, newest) = log.newest().map_or((0, None), |(id, at)| (id, Some(at)));
-        // The first file of a new log is dated now, since the log is complete even before its first decision.
-        let began = log.oldest().is_none().then(|| clock.now());
+        let now = clock.now();
+        log.expire(now);
 
         let inner = Arc::new(Inner {
             clock: clock.clone(),
@@ -237,9 +185,15 @@ impl Decisions {
             node: node.into(),
             mode,
             age_max,
-            queue: Mutex::new(Queue { id, newest, began, begins_file: began.is_some(), ..Queue::default() }),
+            opened_at: now,
+            queues: Share::ALL.map(|share| Mutex::new(Queue::open(share, &mut log, now))),
+            cleaned_up: Mutex::default(),
+            lost: Mutex::default(),
+            alerts: OnceLock::new(),
+            routes: Mutex::default(),
+            is_closed: Mutex::default(),
             runs: Mutex::default(),
-            activity: Mutex::new(ActivityIndex::since(clock.now())),
+            activity: Mutex::new(ActivityIndex::since(now)),
             recent: Mutex::default(),
             log: Mutex::new(log),
             wake: Arc::default(),
@@ -248,10 +202,10 @@ impl Decisions {
         });
 
         match mode {
-            WriterMode::Task => inner.read_indexes(),
+            WriterMode::Task => inner.read_activity(),
             WriterMode::Thread => {
                 tokio::spawn(vital("decision log", write_in_batches(Arc::downgrade(&inner), Arc::clone(&inner.wake))));
-                tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_indexes));
+                tokio::spawn(Arc::clone(&inner).run_blocking(Inner::read_activity));
             }
         }
         Decisions(Some(inner))
@@ -296,9 +250,9 @@ impl Decisions {
 
         run.end();
         if inner.runs.lock().is_full() {
-            inner.metrics.limit_reached_total.with_label_values(&["decision_runs"]).inc();
-        } else if let Some((id, silenced)) = inner.push(make()) {
-            inner.runs.lock().begin(run, signature, id, silenced, now);
+            inner.note_loss("decision_runs", now);
+        } else if let Some(first) = inner.push(make()) {
+            inner.runs.lock().begin(run, signature, first);
         }
     }
 
@@ -307,6 +261,7 @@ impl Decisions {
         let Some(inner) = self.0.clone() else { return };
         let rest = inner.runs.lock().take_all_unwritten(inner.clock.now());
         inner.push_repeats(&rest);
+        inner.close_firings();
         inner.run_blocking(|inner| inner.write()).await;
     }
 
@@ -320,7 +275,7 @@ impl Decisions {
     }
 
     /// Returns the recent periods in which `alert` fired, as start and end times, oldest first. A period is included if
-    /// it ended within [`RECENT`] and a flush on this node saw it.
+    /// it ended within [`RECENT`].
     fn recent_firings(&self, alert: Fingerprint) -> Vec<(Time, Time)> {
         self.0.as_ref().map(|inner| inner.recent.lock().of(alert, inner.clock.now())).unwrap_or_default()
     }
@@ -341,6 +296,7 @@ struct Findings {
     more: bool,
     oldest: Option<Time>,
     newest: Option<Time>,
+    reach: Reach,
 }
 
 impl Findings {
@@ -359,98 +315,73 @@ impl Findings {
 }
 
 impl Inner {
-    /// Queues `decision`. Returns its id and the silences that muted its alerts, or `None` if the queue is full.
-    fn push(&self, mut decision: Box<Decision>) -> Option<(u64, Vec<Silenced>)> {
+    fn queue(&self, share: Share) -> &Mutex<Queue> {
+        &self.queues[share as usize]
+    }
+
+    /// Queues `decision`. Returns `None` if the queue is full.
+    fn push(&self, mut decision: Box<Decision>) -> Option<First> {
         let now = self.clock.now();
+        let share = if decision.silence.is_some() { Share::Silences } else { Share::Decisions };
+        let mut queue = self.queue(share).lock();
+        let Some(id) = queue.next_id(now) else {
+            self.note_loss("decisions", now);
+            return None;
+        };
+
+        decision.id = id;
         decision.at = now;
         decision.last = now;
-
-        let mut queue = self.queue.lock();
-        // A flood of silences leaves room for the notifications.
-        let bytes_max = if decision.silence.is_some() { QUEUE_BYTES_MAX / 2 } else { QUEUE_BYTES_MAX };
-        if queue.blocks.len() > bytes_max {
-            drop(queue);
-            self.metrics.limit_reached_total.with_label_values(&["decisions"]).inc();
-            return None;
-        }
-
-        queue.id += 1;
-        if decision.silence.is_none() {
-            queue.newest = Some(now);
-        }
-        queue.began.get_or_insert(now);
-        let id = queue.id;
-        decision.id = id;
+        let first = First { id, at: now, silenced: Vec::new(), is_failure: decision.outcome == Outcome::Failed };
 
         if let Some(sink) = self.sink.get() {
             drop(queue);
             sink(decision);
             // Nothing was queued, but the writer still has to remove the runs that have ended.
             self.after_push(0);
-            return Some((id, Vec::new()));
+            return Some(first);
         }
 
         let (block, dictionary) = queue.block(&self.node);
         dictionary.write_decision(block, &decision);
-        let bytes = queue.blocks.len();
+        let bytes = queue.bytes();
         drop(queue);
 
         self.metrics.decisions_recorded_total.inc();
         self.after_push(bytes);
 
-        let ended =
-            decision.alerts.iter().filter_map(|alert| Some((alert.fingerprint, alert.starts_at?, alert.ends_at?)));
-        self.note_ended(ended, now);
-
         let silenced = silence_activity::silenced_in(&decision);
         if !silenced.is_empty() {
             self.activity.lock().note(&silenced, now);
         }
-        Some((id, silenced))
+        Some(First { silenced, ..first })
     }
 
-    fn note_ended(&self, firings: impl Iterator<Item = (Fingerprint, Time, Time)>, now: Time) {
-        for (alert, start, end) in firings.filter(|(_, start, end)| start < end && now - *end < RECENT) {
+    fn note_ended(&self, notes: &[FiringNote], now: Time) {
+        let ended = notes.iter().filter_map(|note| Some((note.fingerprint, note.start, note.stage.end()?)));
+        for (alert, start, end) in ended.filter(|(_, start, end)| start < end && now - *end < RECENT) {
             if !self.recent.lock().add(alert, start, end) {
                 self.metrics.limit_reached_total.with_label_values(&["recent_firings"]).inc();
             }
         }
     }
 
-    /// Rebuilds the in-memory indexes from the files, newest file first: when each silence last muted alerts, and which
-    /// firings ended recently.
-    fn read_indexes(&self) {
-        let files = self.log.lock().files();
+    /// Rebuilds from the files, newest file first, the index of when each silence last muted alerts.
+    fn read_activity(&self) {
+        let files = self.log.lock().files(Share::Decisions);
         let mut repeats = HashMap::new();
-        let mut since = None;
-
-        for file in files {
+        for file in &files {
             // The log is locked for one file at a time, so that the writer is not blocked for long.
-            let Some(records) = self.log.lock().read(&file) else { continue };
+            let Some(records) = self.log.lock().read(file) else { continue };
             self.activity.lock().read(&records, &mut repeats);
-            let now = self.clock.now();
-            for message in records.messages() {
-                self.note_ended(message.ended(), now);
-            }
-            since = Some(file.began());
         }
-
-        self.activity.lock().reaches_back(since);
+        self.activity.lock().reaches_back(files.last().map(files::File::began));
     }
 
     fn push_repeats(&self, repeats: &[Repeat]) {
-        if repeats.is_empty() {
-            return;
-        }
-
-        let mut queue = self.queue.lock();
         for repeat in repeats {
-            Dictionary::write_repeat(queue.block(&self.node).0, *repeat);
+            Dictionary::write_repeat(self.queue(Share::of_id(repeat.id)).lock().block(&self.node).0, repeat);
         }
-        let bytes = queue.blocks.len();
-        drop(queue);
-
-        self.after_push(bytes);
     }
 
     fn after_push(&self, bytes: usize) {
@@ -468,24 +399,25 @@ impl Inner {
     /// Writes all queued blocks to the disk, after a clean-up if one is due.
     fn write(&self) {
         let now = self.clock.now();
+        let mut loss = None;
         if self.is_clean_up_due(now) {
             self.clean_up(now);
+            loss = self.push_loss();
         }
 
         // The log is locked before the blocks are taken, so that they are written in their order.
         let mut log = self.log.lock();
-        let (blocks, begins) = self.take(&log, now);
-        if blocks.is_empty() {
-            return;
+        for share in Share::ALL {
+            let Some(taken) = self.queue(share).lock().take(&log, now) else { continue };
+            if !log.append(share, &taken, now) {
+                // Later records may refer to labels in the lost blocks, so labels are written again, into a new file.
+                self.queue(share).lock().begin_file();
+                self.remember_loss(taken.began, now);
+                loss = None;
+            }
+            self.queue(share).lock().reuse(taken.blocks);
         }
-
-        if !log.append(&blocks, begins, now) {
-            // Later decisions may refer to labels in the lost blocks, so labels are written again, into a new file.
-            let mut queue = self.queue.lock();
-            queue.dictionary.clear();
-            queue.begins_file = true;
-        }
-        self.reuse(blocks);
+        self.lost.lock().take_if(|lost| Some(*lost) == loss);
     }
 
     /// Does the periodic housekeeping. Queues the counts of repeated decisions for writing, and removes the counters of
@@ -497,46 +429,10 @@ impl Inner {
             activity.forget_before(now - self.age_max);
             runs.sweep(now, &mut activity)
         };
-
-        let mut queue = self.queue.lock();
-        for repeat in repeats {
-            Dictionary::write_repeat(queue.block(&self.node).0, repeat);
-        }
-        drop(queue);
+        self.push_repeats(&repeats);
 
         self.recent.lock().forget_old(now);
         self.log.lock().expire(now);
-    }
-
-    /// Keeps the already written buffer `blocks` for reuse if it held many decisions, since more are likely to follow.
-    /// Otherwise frees it.
-    fn reuse(&self, mut blocks: Vec<u8>) {
-        if blocks.len() > BATCH_BYTES / 8 {
-            blocks.clear();
-            blocks.shrink_to(SPARE_MAX);
-            self.queue.lock().spare = blocks;
-        }
-    }
-
-    /// Takes the encoded decisions out of the queue, for writing to the disk. If they must go into a new file, also
-    /// returns that file's start time.
-    fn take(&self, log: &Log, now: Time) -> (Vec<u8>, Option<Time>) {
-        let mut queue = self.queue.lock();
-        queue.close_block();
-        let spare = std::mem::take(&mut queue.spare);
-        let blocks = std::mem::replace(&mut queue.blocks, spare);
-        if blocks.is_empty() {
-            return (blocks, None);
-        }
-
-        let began = queue.began.take().unwrap_or(now);
-        queue.dictionary.forget_ended_groups();
-        let begins = queue.begins_file.then_some(began);
-        queue.begins_file = begins.is_none() && log.is_full_with(blocks.len(), now);
-        if queue.begins_file {
-            queue.dictionary.clear();
-        }
-        (blocks, begins)
     }
 
     fn clean_up_interval(&self) -> Duration {
@@ -545,11 +441,11 @@ impl Inner {
 
     fn is_clean_up_due(&self, now: Time) -> bool {
         let interval = delta(self.clean_up_interval());
-        let mut queue = self.queue.lock();
+        let mut cleaned_up = self.cleaned_up.lock();
 
-        let is_due = queue.cleaned_up.is_none_or(|at| now - at >= interval || now < at);
+        let is_due = cleaned_up.is_none_or(|at| now - at >= interval || now < at);
         if is_due {
-            queue.cleaned_up = Some(now);
+            *cleaned_up = Some(now);
         }
         is_due
     }

@@ -3,11 +3,19 @@
 //!
 //! The enums' `as_str` texts appear in the HTTP API.
 
-use std::{fmt, str::FromStr, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    str::FromStr,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use chrono::TimeDelta;
 
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
+    state::alert_store::FiringNote,
 };
 
 /// The maximum number of alerts that one logged decision lists individually. Further alerts of the group are only
@@ -26,6 +34,9 @@ pub struct Decision {
     pub last: Time,
     /// The number of times in a row that this decision was made.
     pub count: u64,
+    /// For a failed attempt, when each repetition was made, in milliseconds after `at`, ascending. Releases before 0.11.0
+    /// only counted them.
+    pub repeated_after: Vec<u32>,
     pub outcome: Outcome,
     pub why: Why,
     pub receiver: Arc<str>,
@@ -40,8 +51,11 @@ pub struct Decision {
     pub until: Option<Time>,
     /// The alerts of the group, at most [`ALERTS_MAX`] of them.
     pub alerts: Vec<Alert>,
-    /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified.
+    /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified. If no
+    /// message was due, they are those of the last one, provided that this node has sent it.
     pub cut: Vec<Fingerprint>,
+    /// If no message was due, the unmuted alerts that the receiver does not have as firing nevertheless.
+    pub unsent: Vec<Fingerprint>,
     pub totals: Totals,
     /// The id of the silence that had just ended, if its end is the reason for this notification.
     pub silence_ended: Option<Arc<str>>,
@@ -56,6 +70,74 @@ pub struct Decision {
     /// An encoded [`crate::state::silence::Version`]. An entry that has one is no decision about a group, and only its
     /// node, id, times and count mean something. Only a query with [`super::Query::silences`] returns such entries.
     pub silence: Option<Box<[u8]>>,
+    /// Like `silence`, this makes the entry no decision. Only a query with [`super::Query::firings`] returns it.
+    pub fact: Option<Box<Fact>>,
+    /// For each `NotificationUndelivered` that the message has as firing, the alerts that it reports.
+    pub reported: Vec<Reported>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Fact {
+    Firing(FiringNote, Routed),
+    Break(Break),
+}
+
+/// Where the configuration routed an alert.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Routed {
+    pub receivers: Arc<[Arc<str>]>,
+    /// Whether none of the receivers has an integration.
+    pub reaches_nobody: bool,
+}
+
+/// A time in which a node recorded nothing, or not everything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Break {
+    pub cause: BreakCause,
+    pub from: Time,
+    pub until: Time,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BreakCause {
+    /// The node records firings for the first time.
+    Began,
+    /// The node was stopped in good order. The stop is recorded without a length, and again with it at the next start.
+    Stopped,
+    /// The node has ended without writing its last records. The break begins with the last one that it wrote.
+    Killed,
+    /// A limit or the disk has dropped records.
+    Lost,
+    /// The peer in [`Decision::order`] has gone down or left, so its log may be out of reach.
+    Departure,
+}
+
+impl BreakCause {
+    /// A cause's index in this list is stored on disk and sent to peers, so add new ones at the end.
+    pub const ALL: [BreakCause; 5] =
+        [BreakCause::Began, BreakCause::Stopped, BreakCause::Killed, BreakCause::Lost, BreakCause::Departure];
+}
+
+/// The undelivered alerts that the `NotificationUndelivered` alert `alarm` told a fallback of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reported {
+    pub alarm: Fingerprint,
+    pub listed: Vec<Fingerprint>,
+    pub counted: Counted,
+}
+
+/// Which further alerts a `NotificationUndelivered` alert counts after its list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counted {
+    None,
+    /// Those with the name that its label `alert` has.
+    OfOneName,
+    OfAnyName,
+}
+
+impl Counted {
+    /// An index in this list is stored on disk and sent to peers, so add new values at the end.
+    pub const ALL: [Counted; 3] = [Counted::None, Counted::OfOneName, Counted::OfAnyName];
 }
 
 impl Decision {
@@ -63,11 +145,12 @@ impl Decision {
     #[must_use]
     pub fn new(outcome: Outcome, why: Why, receiver: Arc<str>, group: Arc<Group>) -> Self {
         Decision {
-            node: "".into(),
+            node: Arc::default(),
             id: 0,
             at: Time::UNIX_EPOCH,
             last: Time::UNIX_EPOCH,
             count: 1,
+            repeated_after: Vec::new(),
             outcome,
             why,
             receiver,
@@ -77,6 +160,7 @@ impl Decision {
             until: None,
             alerts: Vec::new(),
             cut: Vec::new(),
+            unsent: Vec::new(),
             totals: Totals::default(),
             silence_ended: None,
             claim: None,
@@ -84,7 +168,36 @@ impl Decision {
             attempt: None,
             log: None,
             silence: None,
+            fact: None,
+            reported: Vec::new(),
         }
+    }
+
+    /// Returns an entry that is about no group, for the record of a silence or a [`Fact`].
+    pub(super) fn blank() -> Self {
+        static GROUP: LazyLock<Arc<Group>> =
+            LazyLock::new(|| Arc::new(Group { key: Arc::default(), labels: Labels::default(), route: Arc::default() }));
+        Decision::new(Outcome::NotDue, Why::NothingNew, Arc::default(), Arc::clone(&GROUP))
+    }
+
+    #[must_use]
+    pub fn of_fact(fact: Fact, node: &Arc<str>, id: u64, at: Time) -> Self {
+        Decision { node: Arc::clone(node), id, at, last: at, fact: Some(Box::new(fact)), ..Decision::blank() }
+    }
+
+    /// Returns the first and the last time between `from` and `until` at which the decision was made, and how often. If
+    /// the repetitions were only counted, all of them are.
+    #[must_use]
+    pub fn made_between(&self, from: Time, until: Time) -> Option<(Time, Time, u64)> {
+        if self.repeated_after.len() as u64 + 1 != self.count {
+            return (from <= self.last && self.at <= until).then_some((self.at, self.last, self.count));
+        }
+
+        let later = |after: &u32| self.at.checked_add_signed(TimeDelta::milliseconds((*after).into()));
+        let all = std::iter::once(self.at).chain(self.repeated_after.iter().filter_map(later));
+        let mut within = all.filter(|at| (from..=until).contains(at));
+        let first = within.next()?;
+        Some(within.fold((first, first, 1), |(first, _, count), at| (first, at, count + 1)))
     }
 
     /// Whether this decision records a notification that a peer sent, and that this node found in the notification log.
@@ -101,8 +214,12 @@ impl Decision {
         let group = self.group.key.len() + self.group.route.len() + self.group.labels.size();
         let error = self.attempt.as_ref().and_then(|attempt| attempt.error.as_ref()).map_or(0, String::len);
         let silence = self.silence.as_deref().map_or(0, <[u8]>::len);
+        let fact = match self.fact.as_deref() {
+            Some(Fact::Firing(note, _)) => size_of::<Fact>() + note.labels.size(),
+            _ => 0,
+        };
 
-        2 * size_of::<Decision>() + group + alerts + error + silence
+        2 * size_of::<Decision>() + group + alerts + error + silence + fact + size_of_val(&*self.repeated_after)
     }
 
     /// Returns how many alerts of the group are only counted in this decision, and not listed individually.
@@ -290,7 +407,7 @@ impl Totals {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
     pub fingerprint: Fingerprint,
-    /// The alert's labels, or `None` if they were too large to log or were lost with a damaged part of the file.
+    /// The alert's labels, with long values cut. `None` if they were lost with a damaged part of the file.
     pub labels: Option<Labels>,
     /// Whether the alert was firing or resolved. For an alert in a notification, this is the status that was sent.
     pub status: Status,

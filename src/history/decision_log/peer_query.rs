@@ -6,7 +6,8 @@ use prost::Message as _;
 use super::{
     Findings,
     model::{Decision, Outcome},
-    query::{Pattern, Query},
+    query::{Beyond, Pattern, Query},
+    reader::Reach,
     wire::{Dictionary, Records},
 };
 use crate::{
@@ -45,9 +46,18 @@ struct QueryMessage {
     below: Option<u64>,
     #[prost(string, repeated, tag = "10")]
     words: Vec<String>,
-    /// Asks for the records of silences too. It is no outcome, because 0.9.0 rejects a query with an unknown one.
     #[prost(bool, tag = "11")]
     silences: bool,
+    /// Asks only for the firings, and takes the place of `below`. That is then 0, so that a peer of 0.10.0, which has no
+    /// such records, answers at once with nothing.
+    #[prost(uint64, optional, tag = "12")]
+    firings_below: Option<u64>,
+    #[prost(bool, tag = "13")]
+    fallbacks: bool,
+    #[prost(sint64, optional, tag = "14")]
+    beyond_since: Option<i64>,
+    #[prost(fixed64, repeated, tag = "15")]
+    beyond_alerts: Vec<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -76,6 +86,10 @@ struct AnswerMessage {
     /// answering node was renamed.
     #[prost(bytes = "vec", repeated, tag = "5")]
     blocks: Vec<Vec<u8>>,
+    #[prost(sint64, optional, tag = "6")]
+    firings_from: Option<i64>,
+    #[prost(sint64, optional, tag = "7")]
+    silences_from: Option<i64>,
 }
 
 /// Encodes `query` as a request to the peer named `to`. If the query continues from an earlier page, the request says
@@ -101,9 +115,13 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         since: query.since.map(|since| since.timestamp_micros()),
         until: until.map(|until| until.timestamp_micros()),
         limit: query.page_size() as u64,
-        below,
+        below: if query.firings { Some(0) } else { below },
         words: query.words.clone(),
         silences: query.silences,
+        firings_below: query.firings.then(|| below.unwrap_or(u64::MAX)),
+        fallbacks: query.fallbacks,
+        beyond_since: query.beyond.as_ref().map(|beyond| beyond.since.timestamp_micros()),
+        beyond_alerts: query.beyond.iter().flat_map(|beyond| &beyond.alerts).map(|alert| alert.0).collect(),
     }
     .encode_to_vec()
 }
@@ -135,8 +153,14 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
         words: message.words,
         silences: message.silences,
         is_exhaustive: false,
+        firings: message.firings_below.is_some(),
+        fallbacks: message.fallbacks,
+        beyond: message
+            .beyond_since
+            .and_then(Time::from_timestamp_micros)
+            .map(|since| Beyond { since, alerts: message.beyond_alerts.into_iter().map(Fingerprint).collect() }),
     };
-    Some((query, message.below))
+    Some((query, message.firings_below.or(message.below)))
 }
 
 /// Encodes the answer to a peer's query. `findings` is `None` if this node's log is off.
@@ -163,6 +187,8 @@ pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
         oldest: findings.oldest.map(|at| at.timestamp_micros()),
         newest: findings.newest.map(|at| at.timestamp_micros()),
         blocks: of_one_name.map(block).collect(),
+        firings_from: findings.reach.firings.map(|at| at.timestamp_micros()),
+        silences_from: findings.reach.silences.map(|at| at.timestamp_micros()),
     }
     .encode_to_vec()
 }
@@ -189,5 +215,9 @@ pub(super) fn read_answer(bytes: &[u8]) -> Result<Option<Findings>, prost::Decod
         more: message.more,
         oldest: message.oldest.and_then(Time::from_timestamp_micros),
         newest: message.newest.and_then(Time::from_timestamp_micros),
+        reach: Reach {
+            firings: message.firings_from.and_then(Time::from_timestamp_micros),
+            silences: message.silences_from.and_then(Time::from_timestamp_micros),
+        },
     }))
 }

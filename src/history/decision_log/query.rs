@@ -1,6 +1,9 @@
 //! Queries for decisions, and the search in the files of one node. Does no I/O.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{HashMap, hash_map::Entry},
+    sync::Arc,
+};
 
 use super::{
     model::{Decision, Outcome},
@@ -49,6 +52,39 @@ pub struct Query {
     pub silences: bool,
     /// Makes [`super::Reader::all`] ask the peers for all their decisions, so that every node reads the same.
     pub is_exhaustive: bool,
+    /// Selects no decisions, but the records of the firings that may lie in the period, and of the breaks.
+    pub firings: bool,
+    /// Also selects each message to a fallback from `since` on, whose own labels are not those of the alerts that it
+    /// reports.
+    pub fallbacks: bool,
+    pub beyond: Option<Beyond>,
+}
+
+/// Widens the period of a query for some alerts, to all the time from `since` on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Beyond {
+    pub since: Time,
+    /// Sorted. An empty list stands for all alerts that the query selects.
+    pub alerts: Vec<Fingerprint>,
+}
+
+impl Beyond {
+    const ALERTS_MAX: usize = 4_000;
+
+    /// Takes each alert with the time from which it is wanted. Returns `None` if there is none.
+    pub fn of(wanted: impl Iterator<Item = (Fingerprint, Time)>) -> Option<Self> {
+        let (mut alerts, times): (Vec<_>, Vec<_>) = wanted.unzip();
+        alerts.sort_unstable();
+        alerts.dedup();
+        if alerts.len() > Self::ALERTS_MAX {
+            alerts = Vec::new();
+        }
+        Some(Beyond { since: times.into_iter().min()?, alerts })
+    }
+
+    pub(super) fn has(&self, alert: Fingerprint) -> bool {
+        self.alerts.is_empty() || self.alerts.binary_search(&alert).is_ok()
+    }
 }
 
 /// An anchored regular expression for receiver names, with its source text.
@@ -94,17 +130,34 @@ impl Query {
     /// Whether the decision `message` matches the query. `records` is the file that contains the decision.
     #[must_use]
     pub fn wants(&self, message: &DecisionMessage, records: &Records) -> bool {
-        if self.since.is_some_and(|since| message.last() < since) {
-            return false;
-        }
+        let is_late_enough = self.since.is_none_or(|since| since <= message.last());
         if message.is_of_silence() {
-            return self.silences;
+            return self.silences && is_late_enough;
+        }
+        if message.interruption().is_some() {
+            return self.firings && is_late_enough;
         }
 
+        let beyond = self.beyond.as_ref().filter(|beyond| beyond.since <= message.last());
+        let is_beyond = || beyond.is_some_and(|it| message.has_more() || message.alerts().any(|alert| it.has(alert)));
+        if let Some(receivers) = message.receivers_of_firing() {
+            let is_in_period = is_late_enough && self.until.is_none_or(|until| message.may_fire_by(until));
+            return self.firings
+                && (is_in_period || is_beyond())
+                && self.wants_receivers(receivers)
+                && self.wants_alerts(message, records);
+        }
+
+        let is_in_period = is_late_enough && self.until.is_none_or(|until| message.at() <= until);
+        let is_fallback = self.fallbacks && message.has_reports() && (is_late_enough || beyond.is_some());
         message.outcome().is_some_and(|outcome| self.outcomes.is_empty() || self.outcomes.contains(&outcome))
-            && self.until.is_none_or(|until| message.at() <= until)
+            && (is_in_period || is_fallback || is_beyond())
             && self.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&records.group(message).0))
-            && self.wants_alerts(message, records)
+            && (is_fallback || self.wants_alerts(message, records))
+    }
+
+    pub(super) fn wants_receivers<'a>(&self, mut receivers: impl Iterator<Item = &'a str>) -> bool {
+        self.receiver.as_ref().is_none_or(|wanted| receivers.any(|receiver| wanted.is_match(receiver)))
     }
 
     fn wants_alerts(&self, message: &DecisionMessage, records: &Records) -> bool {
@@ -177,9 +230,11 @@ impl Search {
     /// Continues the search with `file`, which must be the next older file.
     pub fn open(&mut self, mut file: Records) {
         for repeat in std::mem::take(&mut file.repeats).into_iter().filter(|repeat| repeat.id < self.below) {
-            let known = self.repeats.entry(repeat.id).or_insert(repeat);
-            if repeat.count > known.count {
-                *known = repeat;
+            match self.repeats.entry(repeat.id) {
+                Entry::Occupied(known) => known.into_mut().add(repeat),
+                Entry::Vacant(vacant) => {
+                    vacant.insert(repeat);
+                }
             }
         }
 

@@ -80,6 +80,22 @@ pub struct NodeAnswer {
     /// The start of the period that the node's decision log covers, or `None` if that is not known.
     pub oldest: Option<Time>,
     pub newest: Option<Time>,
+    pub reach: Reach,
+}
+
+/// How far back a node's records of firings and silences reach.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Reach {
+    /// `None` if the node records no firings.
+    pub firings: Option<Time>,
+    /// `None` if no change of a silence was dropped.
+    pub silences: Option<Time>,
+}
+
+impl NodeAnswer {
+    fn of(node: Arc<str>, state: Answered, found: &Findings) -> Self {
+        NodeAnswer { node, state, oldest: found.oldest, newest: found.newest, reach: found.reach }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,6 +145,11 @@ impl Reader {
     #[must_use]
     pub fn is_on(&self) -> bool {
         self.local.is_on()
+    }
+
+    /// Notes that `peer` has gone down or left, so that later answers can say that they lack its log.
+    pub fn note_departure(&self, peer: &Arc<str>) {
+        self.local.record_departure(peer);
     }
 
     /// Returns a page of this node's decisions that match `query`.
@@ -190,20 +211,20 @@ impl Reader {
     async fn all_own(&self, query: &Query, each: &impl Fn(Decision) -> Time) -> NodeAnswer {
         let node = Arc::clone(&self.node);
         let Some(mut scan) = Scan::begin(&self.local, query.clone(), None).await else {
-            return NodeAnswer { node, state: Answered::Off, oldest: None, newest: None };
+            return NodeAnswer::of(node, Answered::Off, &Findings::default());
         };
 
-        while let Some((found, rest)) = scan.next_page(OWN_PAGE_BYTES).await {
+        while let Some((mut found, rest)) = scan.next_page(OWN_PAGE_BYTES).await {
             scan = rest;
-            for decision in found.decisions {
+            for decision in std::mem::take(&mut found.decisions) {
                 scan.narrow(each(decision));
             }
             if !found.more {
-                return NodeAnswer { node, state: Answered::Yes, oldest: found.oldest, newest: found.newest };
+                return NodeAnswer::of(node, Answered::Yes, &found);
             }
         }
 
-        NodeAnswer { node, state: Answered::No, oldest: None, newest: None }
+        NodeAnswer::of(node, Answered::No, &Findings::default())
     }
 
     async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision) -> Time) -> Vec<NodeAnswer> {
@@ -228,7 +249,9 @@ impl Reader {
                     None => continue,
                 };
 
-                let (state, Findings { decisions, more, oldest, newest }) = read(bytes);
+                let (state, found) = read(bytes);
+                nodes.insert(Arc::clone(&node), NodeAnswer::of(Arc::clone(&node), state, &found));
+                let Findings { decisions, more, .. } = found;
                 if more
                     && let Some(last) = decisions.last()
                     && last.id < below
@@ -241,7 +264,6 @@ impl Reader {
                 if more {
                     allocator::purge();
                 }
-                nodes.insert(Arc::clone(&node), NodeAnswer { node, state, oldest, newest });
             }
 
             if unfinished.is_empty() {
@@ -313,8 +335,8 @@ fn page(query: &Query, answers: Vec<(Arc<str>, Answered, Findings)>) -> Page {
     let mut streams = Vec::new();
     let mut nodes = Vec::new();
     for (node, state, found) in answers {
-        let Findings { decisions, more, oldest, newest } = found;
-        nodes.push(NodeAnswer { node: Arc::clone(&node), state, oldest, newest });
+        nodes.push(NodeAnswer::of(Arc::clone(&node), state, &found));
+        let Findings { decisions, more, .. } = found;
         if state == Answered::Yes {
             streams.push(Stream { node, decisions, more });
         }

@@ -13,16 +13,19 @@ use std::{
 };
 
 use chrono::TimeDelta;
+use parking_lot::Mutex;
 
 use super::silence_activity::{ActivityIndex, Silenced};
-use crate::base::clock::Time;
+use crate::{alert::Fingerprint, base::clock::Time};
 
 /// How long repetitions of a decision are only counted before the decision is logged in full again. Otherwise a
 /// decision that keeps repeating would be only in the oldest file, and be lost with it.
 pub const RUN_MAX: TimeDelta = TimeDelta::hours(6);
 /// How often the number of repetitions of a decision is written to the log. A `kill -9` loses the repetitions since the
 /// last write.
-const WRITE_INTERVAL: TimeDelta = TimeDelta::hours(1);
+pub const WRITE_INTERVAL: TimeDelta = TimeDelta::hours(1);
+/// With this many unwritten times of failed attempts, they are written at the next clean-up.
+const TIMES_MAX: usize = 32;
 /// The maximum number of decisions whose repetitions are counted at the same time. Their counters take about 10 MB. At
 /// the limit, a decision that would need a new counter is not logged.
 const RUNS_MAX: usize = 100_000;
@@ -64,6 +67,8 @@ pub struct Run {
     /// The send time of the last notification that was recorded in the decision log, in microseconds since 1970. It
     /// keeps one notification from being recorded twice.
     notified_at: i64,
+    /// The alerts that were cut from that notification, if this node has sent it.
+    pub cut: Box<[Fingerprint]>,
 }
 
 /// Counts the repetitions of one decision. The dispatcher's [`Run`] shares it with [`Runs`].
@@ -80,14 +85,37 @@ struct Counter {
     /// the log needs an update.
     written: AtomicU64,
     written_at: AtomicI64,
+    /// For a failed attempt, the times of the repetitions that are not written yet. See [`Repeat::after`].
+    times: Option<Box<Mutex<Vec<u32>>>>,
+}
+
+/// A decision that was logged, and may be repeated.
+pub struct First {
+    pub id: u64,
+    pub at: Time,
+    /// The silences that muted alerts in the decision.
+    pub silenced: Vec<Silenced>,
+    pub is_failure: bool,
 }
 
 /// How often the decision `id` was made in a row, and when it was last made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repeat {
     pub id: u64,
     pub count: u64,
     pub last: Time,
+    /// For a failed attempt, the times of the repetitions since the previous entry, in milliseconds after the decision.
+    /// With them, a period gets exactly its own attempts.
+    pub after: Vec<u32>,
+}
+
+impl Repeat {
+    /// Adds `other`, another entry about the same decision.
+    pub fn add(&mut self, other: Repeat) {
+        self.count = self.count.max(other.count);
+        self.last = self.last.max(other.last);
+        self.after.extend(other.after);
+    }
 }
 
 impl Run {
@@ -95,7 +123,11 @@ impl Run {
     /// remembered before. The caller uses this to log each notification only once.
     pub fn is_new(&mut self, notified_at: Time) -> bool {
         let micros = notified_at.timestamp_micros();
-        std::mem::replace(&mut self.notified_at, micros) != micros
+        let is_new = std::mem::replace(&mut self.notified_at, micros) != micros;
+        if is_new {
+            self.cut = Box::default();
+        }
+        is_new
     }
 
     /// Whether the decision with `signature` repeats the previous one, in which case the repetition is counted. Returns
@@ -110,11 +142,14 @@ impl Run {
 
         counter.count.fetch_add(1, Ordering::Relaxed);
         counter.last.store(at, Ordering::Relaxed);
+        if let Some(times) = &counter.times {
+            times.lock().push(u32::try_from((at - counter.began) / 1000).unwrap_or(0));
+        }
         true
     }
 
     /// Stops counting repetitions of the previous decision, because a different decision follows.
-    pub(super) fn end(&mut self) {
+    pub fn end(&mut self) {
         self.current = None;
     }
 }
@@ -126,7 +161,8 @@ impl Counter {
 
     fn repeat(&self) -> Repeat {
         let last = Time::from_timestamp_micros(self.last.load(Ordering::Relaxed)).unwrap_or(Time::UNIX_EPOCH);
-        Repeat { id: self.id, count: self.count.load(Ordering::Relaxed), last }
+        let after = self.times.as_ref().map(|times| times.lock().clone()).unwrap_or_default();
+        Repeat { id: self.id, count: self.count.load(Ordering::Relaxed), last, after }
     }
 
     /// Returns how often the decision was made, if that count has grown since it was last written to the log. Marks the
@@ -135,12 +171,16 @@ impl Counter {
         let repeat = self.repeat();
         let before = self.written.swap(repeat.count, Ordering::Relaxed);
         self.written_at.store(now.timestamp_micros(), Ordering::Relaxed);
-        (repeat.count > before).then_some(repeat)
+        if let Some(times) = &self.times {
+            times.lock().drain(..repeat.after.len());
+        }
+        (repeat.count > before || !repeat.after.is_empty()).then_some(repeat)
     }
 
     fn is_due(&self, now: Time) -> bool {
         let written_at = self.written_at.load(Ordering::Relaxed);
         now.timestamp_micros() - written_at >= WRITE_INTERVAL.num_microseconds().unwrap_or(i64::MAX)
+            || self.times.as_ref().is_some_and(|times| times.lock().len() >= TIMES_MAX)
     }
 }
 
@@ -165,10 +205,11 @@ impl Runs {
         self.counters.len() >= RUNS_MAX
     }
 
-    /// Starts to count repetitions of the decision that was just logged with `id`. The new counter is shared with the
-    /// caller through `run`. `silenced` lists the silences that muted alerts in the decision.
-    pub fn begin(&mut self, run: &mut Run, signature: Signature, id: u64, silenced: Vec<Silenced>, now: Time) {
-        let at = now.timestamp_micros();
+    /// Starts to count repetitions of the decision that was just logged as `first`. The new counter is shared with the
+    /// caller through `run`.
+    pub fn begin(&mut self, run: &mut Run, signature: Signature, first: First) {
+        let First { id, at, silenced, is_failure } = first;
+        let at = at.timestamp_micros();
         if !silenced.is_empty() {
             self.silenced.insert(id);
         }
@@ -181,6 +222,7 @@ impl Runs {
             last: AtomicI64::new(at),
             written: AtomicU64::new(1),
             written_at: AtomicI64::new(at),
+            times: is_failure.then(Box::default),
         });
 
         self.counters.insert(id, Arc::clone(&counter));
@@ -245,7 +287,7 @@ mod tests {
     fn begun(runs: &mut Runs, id: u64) -> Run {
         let mut run = Run::default();
         assert!(!run.repeats(signature(1), at(0)));
-        runs.begin(&mut run, signature(1), id, Vec::new(), at(0));
+        runs.begin(&mut run, signature(1), First { id, at: at(0), silenced: Vec::new(), is_failure: false });
         run
     }
 
@@ -257,11 +299,14 @@ mod tests {
         assert_eq!(runs.sweep(at(30), &mut ActivityIndex::default()), []);
 
         assert!(run.repeats(signature(1), at(60)));
-        assert_eq!(runs.sweep(at(60), &mut ActivityIndex::default()), [Repeat { id: 7, count: 3, last: at(60) }]);
+        assert_eq!(
+            runs.sweep(at(60), &mut ActivityIndex::default()),
+            [Repeat { id: 7, count: 3, last: at(60), after: vec![] }]
+        );
         assert_eq!(runs.sweep(at(180), &mut ActivityIndex::default()), [], "nothing new");
 
         assert!(run.repeats(signature(1), at(181)));
-        assert_eq!(runs.all().collect::<Vec<_>>(), [Repeat { id: 7, count: 4, last: at(181) }]);
+        assert_eq!(runs.all().collect::<Vec<_>>(), [Repeat { id: 7, count: 4, last: at(181), after: vec![] }]);
     }
 
     #[test]
@@ -274,7 +319,10 @@ mod tests {
         run.end();
         drop(alone);
         assert_eq!(runs.all().count(), 1, "readers see it until then");
-        assert_eq!(runs.sweep(at(7), &mut ActivityIndex::default()), [Repeat { id: 7, count: 2, last: at(5) }]);
+        assert_eq!(
+            runs.sweep(at(7), &mut ActivityIndex::default()),
+            [Repeat { id: 7, count: 2, last: at(5), after: vec![] }]
+        );
         assert!(runs.counters.is_empty() && !run.repeats(signature(1), at(8)));
     }
 

@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
+use chrono::TimeDelta;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     Decisions, Findings, Inner,
-    files::File,
+    files::{File, Share},
+    firings::Present,
     model::Decision,
     query::{Query, Search},
+    reader::Reach,
     repeats::RUN_MAX,
 };
 use crate::base::{allocator, clock::Time};
@@ -18,14 +21,15 @@ const LARGE_FILE_BYTES: u64 = 1 << 20;
 pub(super) struct Scan {
     inner: Arc<Inner>,
     search: Search,
-    /// The files that have not been read yet, newest first.
+    present: Option<Present>,
+    /// The files that have not been read yet: share by share, newest first.
     files: std::vec::IntoIter<File>,
-    /// An upper bound on the times in the files that are still unread. Files are read newest first, so this is the
-    /// start time of the file that was just read. `None` before the first file is read.
-    ended: Option<Time>,
+    /// The file that was just read. The unread files of its share end where it begins.
+    last: Option<File>,
     /// A matching decision that did not fit on the previous page.
     left_over: Option<Decision>,
     oldest: Option<Time>,
+    reach: Reach,
     /// The permit for one concurrent search. It moves with the scan to the blocking thread, whose work continues even
     /// if the client has disconnected.
     _permit: OwnedSemaphorePermit,
@@ -41,19 +45,38 @@ impl Scan {
     }
 
     fn new(inner: Arc<Inner>, mut query: Query, below: Option<u64>, permit: OwnedSemaphorePermit) -> Self {
-        inner.write();
-
+        let below = below.unwrap_or(u64::MAX);
         let shown_from = inner.clock.now() - inner.age_max;
         query.since = query.since.max(Some(shown_from));
-        let open = inner.runs.lock().all().collect();
-        let search = Search::new(query, below.unwrap_or(u64::MAX), open);
+        if let Some(beyond) = &mut query.beyond {
+            beyond.since = beyond.since.max(shown_from);
+        }
+
+        // The alerts are taken first, so that a firing that ends meanwhile is found in the files.
+        let present = Present::of(&inner, &query, below);
+        inner.record_firings();
+        inner.write();
+
+        let is_wanted = |share: &Share| match share {
+            Share::Firings => query.firings,
+            Share::Silences => query.silences && !query.firings,
+            Share::Decisions => !query.firings,
+        };
+        let shares = Share::ALL.into_iter().rev().filter(|share| share.first_id() < below).filter(is_wanted);
 
         let log = inner.log.lock();
-        let files = log.files().into_iter();
-        let oldest = log.oldest().map(|oldest| oldest.max(shown_from));
+        let files = Vec::from_iter(shares.flat_map(|share| log.files(share))).into_iter();
+        let begins = |file: &File| file.began().max(shown_from);
+        let oldest = log.oldest(Share::Decisions).map(begins);
+        let reach = Reach {
+            firings: log.oldest(Share::Firings).map(begins),
+            silences: log.oldest(Share::Silences).filter(|file| !file.is_first()).map(begins),
+        };
         drop(log);
 
-        Scan { inner, search, files, ended: None, left_over: None, oldest, _permit: permit }
+        let open = inner.runs.lock().all().collect();
+        let search = Search::new(query, below, open);
+        Scan { inner, search, present, files, last: None, left_over: None, oldest, reach, _permit: permit }
     }
 
     /// Skips the decisions from before `since` in the rest of the search.
@@ -80,24 +103,22 @@ impl Scan {
             decisions.push(decision);
         }
 
-        let newest = self.inner.queue.lock().newest;
-        Findings { decisions, more: self.left_over.is_some(), oldest: self.oldest, newest }
+        let newest = self.inner.queue(Share::Decisions).lock().newest;
+        Findings { decisions, more: self.left_over.is_some(), oldest: self.oldest, newest, reach: self.reach }
     }
 
     fn next_match(&mut self) -> Option<Decision> {
+        if let Some(decision) = self.present.as_mut().and_then(|present| present.next(&self.inner, &self.search.query))
+        {
+            return Some(decision);
+        }
+
         loop {
             if let Some(decision) = self.search.next() {
                 return Some(decision);
             }
 
-            // A file's decisions may have been repeated for up to `RUN_MAX` after the file's end.
-            let is_too_old = self.ended.is_some_and(|ended| Some(ended + RUN_MAX) < self.search.query.since);
-            if is_too_old || self.search.below == 0 {
-                return None;
-            }
-
-            let file = self.files.next()?;
-            self.ended = Some(file.began());
+            let file = self.files.find(|file| !is_too_old(file, self.last.as_ref(), &self.search.query))?;
             // The log is locked for one file at a time, so that a long search does not block the writer.
             let records = self.inner.log.lock().read_below(&file, self.search.below);
             let records = records.unwrap_or_default();
@@ -107,6 +128,17 @@ impl Scan {
                 allocator::purge();
             }
             self.search.open(records);
+            self.last = Some(file);
         }
     }
+}
+
+/// Whether `file` has nothing for `query`, because the newer file `last` begins before its period.
+fn is_too_old(file: &File, last: Option<&File>, query: &Query) -> bool {
+    // A file's decisions may have been repeated for up to `RUN_MAX` after the file's end.
+    let repeated_for = if file.share == Share::Firings { TimeDelta::zero() } else { RUN_MAX };
+    let beyond = query.beyond.as_ref().filter(|_| file.share != Share::Silences).map(|beyond| beyond.since);
+    let since = query.since.into_iter().chain(beyond).min();
+
+    last.is_some_and(|last| last.share == file.share && since.is_some_and(|since| since - last.began() > repeated_for))
 }

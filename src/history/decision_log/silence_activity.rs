@@ -13,7 +13,6 @@ use prost::Message as _;
 
 use super::{
     model::{Decision, Muted, Status},
-    repeats::Repeat,
     wire::Records,
 };
 use crate::base::{clock::Time, shrink::shrink};
@@ -121,13 +120,11 @@ impl ActivityIndex {
     }
 
     /// Updates the index from `records`, one file of the decision log. Files must be added newest first. `repeats`
-    /// carries the counts of repeated decisions from newer files to older ones, and this call adds to it.
-    pub fn read(&mut self, records: &Records, repeats: &mut HashMap<u64, Repeat>) {
+    /// carries the last times of repeated decisions from newer files to older ones, and this call adds to it.
+    pub fn read(&mut self, records: &Records, repeats: &mut HashMap<u64, Time>) {
         for repeat in &records.repeats {
-            let known = repeats.entry(repeat.id).or_insert(*repeat);
-            if repeat.count > known.count {
-                *known = *repeat;
-            }
+            let last = repeats.entry(repeat.id).or_insert(repeat.last);
+            *last = repeat.last.max(*last);
         }
 
         for message in records.messages() {
@@ -139,7 +136,7 @@ impl ActivityIndex {
                 }
             }
 
-            let repeated = repeats.get(&message.id).map(|repeat| repeat.last);
+            let repeated = repeats.get(&message.id).copied();
             let at = repeated.map_or(message.last(), |last| last.max(message.last()));
             for (id, alerts) in silenced {
                 self.put(&id.into(), Activity { at, alerts, or_more: message.has_more() });

@@ -4,14 +4,13 @@
 //! records the version that it replaces, and so does the removal of a silence that ran out. So whatever applied in a
 //! period is still stored, or in a record from after the period's start, and no reader has to search further back.
 
-use std::{collections::HashMap, sync::Arc};
+use std::collections::HashMap;
 
 use chrono::TimeDelta;
 use parking_lot::Mutex;
 
-use super::{Decision, Decisions, Group, Outcome, Run, Signature, Why};
+use super::{Decision, Decisions, Run, Signature};
 use crate::{
-    alert::Labels,
     base::clock::Time,
     state::silence::{Act, Recorder, Revision, Silence, SilenceId, Version},
 };
@@ -85,7 +84,5 @@ impl Extensions {
 }
 
 fn entry(silence: &Silence, act: Option<Act>) -> Box<Decision> {
-    let group = Arc::new(Group { key: "".into(), labels: Labels::default(), route: "".into() });
-    let empty = Decision::new(Outcome::NotDue, Why::NothingNew, "".into(), group);
-    Box::new(Decision { silence: Some(Version::encode(silence, act).into()), ..empty })
+    Box::new(Decision { silence: Some(Version::encode(silence, act).into()), ..Decision::blank() })
 }

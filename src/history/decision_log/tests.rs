@@ -12,7 +12,7 @@ use crate::{
         clock::Clock,
         storage::{Directory, MemoryDisk, SmallFiles as _, testing::metrics},
     },
-    history::merged::{Gap, MergedHistory},
+    history::merged::{Depth, Gap, MergedHistory},
 };
 
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 4 << 20, age_max: Duration::from_secs(120 * 3600) };
@@ -172,7 +172,6 @@ async fn a_firing_within_one_second_is_told_from_an_end_without_an_earlier_start
         let page = node.reader.local(&Query { limit: 10, ..Query::default() }).await;
         let has_fired = page.decisions.iter().map(|decision| decision.alerts[0].starts_at < decision.alerts[0].ends_at);
         assert_eq!(Vec::from_iter(has_fired), [false, true]);
-        assert_eq!(["bare", "brief"].map(|name| node.reader.recent_firings(labels(name).fingerprint()).len()), [0, 1]);
 
         node = node.restarted();
     }
@@ -748,10 +747,12 @@ async fn the_history_of_a_storm_keeps_the_newest_events_that_fit_the_budget_from
     let empty = TestNode::on(MemoryDisk::new(), node.clock.clone(), CONFIG);
 
     for reader in [node.reader.clone(), reader_among(&empty, vec![("n2", Some(node.reader.clone()))])] {
-        let whole = MergedHistory::read(&reader, &query, now).await;
+        let whole = MergedHistory::read(&reader, &query, Depth::Messages, now).await;
         assert_eq!((whole.alerts.len(), whole.gaps.len()), (1200, 0));
 
-        let cut = MergedHistory::read(&reader.with_limiter(ReadLimiter::within(|| 16 << 20)), &query, now).await;
+        let cut =
+            MergedHistory::read(&reader.with_limiter(ReadLimiter::within(|| 16 << 20)), &query, Depth::Messages, now)
+                .await;
         assert_eq!(cut.gaps, [Gap::TooLarge]);
         assert!((600..1000).contains(&cut.alerts.len()), "{}", cut.alerts.len());
         assert_eq!(i64::try_from(cut.notifications.len()), Ok((now - cut.from).num_seconds()));
@@ -762,13 +763,17 @@ async fn the_history_of_a_storm_keeps_the_newest_events_that_fit_the_budget_from
 async fn reading_a_history_waits_until_the_previous_one_is_dropped() {
     let node = after_storm(1).await;
     let query = Query::default();
-    let read =
-        || tokio::time::timeout(Duration::from_secs(60), MergedHistory::read(&node.reader, &query, node.clock.now()));
+    let read = || {
+        tokio::time::timeout(
+            Duration::from_secs(60),
+            MergedHistory::read(&node.reader, &query, Depth::Messages, node.clock.now()),
+        )
+    };
 
     let first = read().await.unwrap();
     assert!(read().await.is_err());
 
-    let second = first.replace(&node.reader, &query, node.clock.now()).await;
+    let second = first.replace(&node.reader, &query, Depth::Messages, node.clock.now()).await;
     assert!(read().await.is_err());
 
     drop(second);

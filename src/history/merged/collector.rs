@@ -1,35 +1,56 @@
-//! Builds a [`MergedHistory`] from the decisions of all nodes, which may arrive in any order.
+//! Builds a [`MergedHistory`] from the records of all nodes. The firings come first, and then the decisions. The nodes
+//! may take turns, but each one's records come in their order.
 
 use std::{
     cmp::Reverse,
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashSet},
     sync::Arc,
 };
 
 use chrono::TimeDelta;
 
 use super::{
-    AlertTimeline, Failure, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target, footprint, silences,
+    AlertTimeline, Attempts, Fallback, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target,
+    failures::Deliveries,
+    fates::{Alarm, Fate},
+    firings::{self, Piece},
+    footprint,
+    mutes::Mutes,
+    silences,
 };
 use crate::{
-    alert::Fingerprint,
+    alert::{Fingerprint, FingerprintMap, Labels},
     base::{clock::Time, memory_plan::MemoryPlan},
-    history::decision_log::{Alert, Decision, NodeAnswer, Outcome, Query, Status, Why},
+    history::decision_log::{
+        Alert, Answered, Beyond, BreakCause, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
+    },
+    state::alert_store::{FiringNote, Stage},
 };
 
-/// How long after an alert's end a node that has not learned of the end may still record the alert as firing.
-const STALE: TimeDelta = TimeDelta::minutes(1);
-/// The history shows consecutive failed attempts to notify as one entry, unless they are further apart than this. The
-/// same holds for consecutive flushes that muted an alert.
-pub(super) const PAUSE: TimeDelta = TimeDelta::hours(1);
+/// The maximum number of large groups whose labels are kept. Beyond it, every alert may be in one.
+const LARGE_GROUPS_MAX: usize = 100;
 
 pub struct Collector {
     query: Query,
+    now: Time,
     history: MergedHistory,
     targets: HashSet<Arc<Target>>,
-    /// The records of silences. They get up to a quarter of `bytes_max`.
+    /// The nodes that have recorded firings.
+    nodes: Vec<Arc<str>>,
+    /// The nodes that have sent a notification of the period, that were to, or that have gone since.
+    named: BTreeSet<Arc<str>>,
+    /// The nodes that have not answered the question about firings.
+    silent: BTreeSet<Arc<str>>,
+    /// The records of firings, until they are joined.
+    pieces: FingerprintMap<Vec<Piece>>,
+    has_firings: bool,
+    /// By alert, the firings that only flushes show, sorted by start.
+    inferred: FingerprintMap<Vec<(Firing, Fate)>>,
+    mutes: FingerprintMap<Mutes>,
+    attempts: Vec<(Arc<Target>, Attempts)>,
+    alarms: Vec<Alarm>,
     silences: silences::Records,
-    /// The estimated size of the history in bytes. Each added decision increases it, and it is counted afresh when it
+    /// The estimated size of the history in bytes. Each added record increases it, and it is counted afresh when it
     /// exceeds `bytes_max`.
     bytes: usize,
     bytes_max: usize,
@@ -39,27 +60,34 @@ impl Collector {
     #[must_use]
     pub fn new(query: &Query, now: Time) -> Self {
         let until = query.until.map_or(now, |until| until.min(now));
-        let history = MergedHistory {
-            from: query.since.unwrap_or(Time::UNIX_EPOCH).min(until),
-            until,
-            ..MergedHistory::default()
-        };
+        let from = query.since.unwrap_or(Time::UNIX_EPOCH).min(until);
+        let bytes_max = MemoryPlan::UNLIMITED.history();
         Collector {
             query: query.clone(),
-            history,
+            now,
+            history: MergedHistory { from, until, ..MergedHistory::default() },
             targets: HashSet::new(),
-            silences: silences::Records::default(),
+            nodes: Vec::new(),
+            named: BTreeSet::new(),
+            silent: BTreeSet::new(),
+            pieces: FingerprintMap::default(),
+            has_firings: false,
+            inferred: FingerprintMap::default(),
+            mutes: FingerprintMap::default(),
+            attempts: Vec::new(),
+            alarms: Vec::new(),
+            silences: silences::Records::within(bytes_max),
             bytes: 0,
-            bytes_max: MemoryPlan::UNLIMITED.history(),
+            bytes_max,
         }
     }
 
     /// Limits the history to `bytes_max` bytes. Beyond that size, the oldest part of the period is dropped.
     pub(super) fn within(self, bytes_max: usize) -> Self {
-        Collector { bytes_max, ..self }
+        Collector { bytes_max, silences: silences::Records::within(bytes_max), ..self }
     }
 
-    /// Returns the start of the history's period. Older decisions are ignored.
+    /// Returns the start of the history's period.
     pub(super) fn begins(&self) -> Time {
         self.history.from
     }
@@ -68,36 +96,156 @@ impl Collector {
         self.bytes > 1 << 20
     }
 
+    /// Returns the start of the firing that `decision` has as `alert`.
+    #[must_use]
+    pub fn start_of(&self, decision: &Decision, alert: &Alert) -> Time {
+        let recorded = self.history.alerts.get(&alert.fingerprint).map_or(&[][..], |timeline| &timeline.firings);
+        let start = firings::covering(recorded, decision, alert).map(|index| recorded[index].start);
+        start.or(alert.starts_at).unwrap_or(decision.at)
+    }
+
     pub fn add(&mut self, decision: &Decision) {
-        if let Some(encoded) = &decision.silence {
-            self.add_silence(encoded, decision);
+        match decision.fact.as_deref() {
+            Some(Fact::Firing(note, routed)) => self.add_firing(decision, note, routed),
+            Some(Fact::Break(it)) if it.cause == BreakCause::Departure => {
+                // The decisions about one alert name the nodes that had to do with it.
+                self.named.extend(decision.order.iter().filter(|_| self.query.fingerprint.is_none()).cloned());
+            }
+            Some(Fact::Break(it)) => self.history.coverage.breaks.push((Arc::clone(&decision.node), *it)),
+            None if decision.silence.is_some() => {
+                self.bytes -= self.silences.bytes;
+                self.silences.add(decision, self.history.until, None);
+                self.bytes += self.silences.bytes;
+            }
+            None => self.add_decision(decision),
+        }
+    }
+
+    fn add_firing(&mut self, record: &Decision, note: &FiringNote, routed: &Routed) {
+        if Some(note.learned) <= self.history.coverage.dropped_until {
+            return;
+        }
+
+        let node = self.nodes.iter().position(|known| *known == record.node).unwrap_or_else(|| {
+            self.nodes.push(Arc::clone(&record.node));
+            self.nodes.len() - 1
+        });
+        let pieces = self.pieces.entry(note.fingerprint).or_insert_with(|| Vec::with_capacity(1));
+        let before = pieces.len();
+        firings::add(pieces, node, record.at, note, routed.reaches_nobody);
+        self.bytes += (pieces.len() - before) * footprint::PIECE;
+
+        for receiver in routed.receivers.iter() {
+            if self.query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(receiver)) {
+                self.add_receiver(note.fingerprint, &note.labels, receiver, note.stage.end().unwrap_or(note.last_post));
+            }
+        }
+
+        // The rest is left to the notifications.
+        while self.bytes > self.bytes_max / 8 * 5 && !self.pieces.is_empty() {
+            self.drop_oldest_firings();
+        }
+    }
+
+    fn drop_oldest_firings(&mut self) {
+        let mut times = Vec::from_iter(self.pieces.values().flatten().map(|piece| piece.learned));
+        times.sort_unstable();
+        let until = times.get(times.len() / 8).copied();
+
+        self.pieces.retain(|_, pieces| {
+            pieces.retain(|piece| Some(piece.learned) > until);
+            !pieces.is_empty()
+        });
+        self.history.alerts.retain(|alert, _| self.pieces.contains_key(alert));
+        self.history.coverage.dropped_until = until;
+        self.count_bytes();
+    }
+
+    /// Selects the records from before the period that may correct an end in it.
+    pub(super) fn doubtful_ends(&self) -> Option<Beyond> {
+        let from = |pieces: &[Piece]| firings::doubtful_from(pieces, self.history.from);
+        Beyond::of(self.pieces.iter().filter_map(|(alert, pieces)| Some((*alert, from(pieces)?))))
+    }
+
+    /// Joins the records of firings, once `nodes` have given them all.
+    pub(super) fn join_firings(&mut self, nodes: &[NodeAnswer]) {
+        let recording = nodes.iter().filter_map(|node| Some((Arc::clone(&node.node), node.reach.firings?)));
+        self.history.coverage.nodes = recording.collect();
+        self.silent.extend(nodes.iter().filter(|node| node.state == Answered::No).map(|node| Arc::clone(&node.node)));
+        self.has_firings = true;
+
+        for (alert, pieces) in std::mem::take(&mut self.pieces) {
+            let mut joined = firings::join(&pieces);
+            joined.retain(|firing| self.history.may_overlap(firing));
+            joined.shrink_to_fit();
+
+            match self.history.alerts.get_mut(&alert) {
+                Some(timeline) if !joined.is_empty() => {
+                    timeline.fates = vec![Fate::default(); joined.len()];
+                    timeline.firings = joined;
+                }
+                _ => drop(self.history.alerts.remove(&alert)),
+            }
+        }
+        self.count_bytes();
+    }
+
+    /// Selects the records after the period about the alerts that fired in it. Returns `None` if it lasts until now.
+    pub(super) fn afterwards(&self) -> Option<Beyond> {
+        let MergedHistory { until, alerts, .. } = &self.history;
+        Beyond::of(alerts.keys().filter(|_| *until < self.now).map(|alert| (*alert, *until)))
+    }
+
+    /// Notes when an alert fired again after the period, so that those messages are not taken for its last firing's.
+    pub(super) fn add_later_firing(&mut self, record: &Decision) {
+        if let Some(Fact::Firing(note, _)) = record.fact.as_deref()
+            && !matches!(note.stage, Stage::Over(_))
+            && let Some(timeline) = self.history.alerts.get_mut(&note.fingerprint)
+            && timeline.firings.last().is_some_and(|last| last.until(self.now).max(last.last_seen) < note.learned)
+        {
+            timeline.fired_again = Some(timeline.fired_again.map_or(note.learned, |at| at.min(note.learned)));
+        }
+    }
+
+    /// Selects the decisions outside the period that may be about its firings. Retries go on after a firing's end.
+    pub(super) fn beyond(&self) -> Option<Beyond> {
+        let MergedHistory { from, until, alerts, .. } = &self.history;
+        let start = |timeline: &AlertTimeline| {
+            Some(timeline.firings.first()?.start).filter(|it| it < from || *until < self.now)
+        };
+        Beyond::of(alerts.iter().filter_map(|(alert, timeline)| Some((*alert, start(timeline)?))))
+    }
+
+    fn add_decision(&mut self, decision: &Decision) {
+        if self.query.receiver.as_ref().is_some_and(|receiver| !receiver.is_match(&decision.receiver)) {
             return;
         }
 
         let at = decision.log.map_or(decision.at, |log| log.at);
-        let is_for_it = self.query.receiver.as_ref().is_none_or(|receiver| receiver.is_match(&decision.receiver));
-        if decision.last.max(at) < self.history.from || at > self.history.until || !is_for_it {
-            return;
-        }
-
+        let is_in_period = self.history.from <= decision.last.max(at) && at <= self.history.until;
         let is_wanted = |alert: &&Alert| {
             self.query.fingerprint.is_none_or(|wanted| wanted == alert.fingerprint)
                 && self.query.matches(alert.labels.as_ref().unwrap_or(&decision.group.labels))
         };
         let alerts: Vec<&Alert> = decision.alerts.iter().filter(is_wanted).collect();
-        let may_be_unlisted = decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none());
-        if may_be_unlisted && !self.history.gaps.contains(&Gap::Unlisted) {
-            self.history.gaps.push(Gap::Unlisted);
+        if decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none()) {
+            self.add_large_group(&decision.group.labels, is_in_period);
         }
 
         for alert in &alerts {
-            self.add_alert(decision, alert);
+            self.add_alert(decision, alert, is_in_period);
         }
-        if decision.why == Why::NeverDelivered {
-            self.add_never_delivered(decision, at, &alerts);
-        }
-        if matches!(decision.outcome, Outcome::Notified | Outcome::Failed) || decision.is_peer_notification() {
-            self.add_attempt(decision, at, &alerts);
+        self.add_alarms(decision, at);
+
+        if is_in_period {
+            let holder = decision.claim.iter().map(|claim| &claim.holder);
+            self.named.extend(holder.chain(&decision.order).filter(|_| at >= self.history.from).cloned());
+            if decision.why == Why::NeverDelivered {
+                self.add_never_delivered(decision, at, &alerts);
+            }
+            if matches!(decision.outcome, Outcome::Notified | Outcome::Failed) || decision.is_peer_notification() {
+                self.add_attempt(decision, at, &alerts);
+            }
         }
 
         if self.bytes > self.bytes_max {
@@ -105,74 +253,107 @@ impl Collector {
         }
     }
 
-    fn add_silence(&mut self, encoded: &[u8], decision: &Decision) {
-        self.bytes -= self.silences.bytes;
-        self.silences.add(encoded, decision);
-        if self.silences.bytes > self.bytes_max / 4 {
-            self.silences.make_room(self.history.until);
+    fn add_large_group(&mut self, labels: &Labels, is_in_period: bool) {
+        let MergedHistory { gaps, large_groups, .. } = &mut self.history;
+        if is_in_period && !gaps.contains(&Gap::Unlisted) {
+            gaps.push(Gap::Unlisted);
         }
-        self.bytes += self.silences.bytes;
+
+        let labels = if large_groups.len() < LARGE_GROUPS_MAX { labels } else { &Labels::default() };
+        if !large_groups.contains(labels) {
+            large_groups.push(labels.clone());
+        }
     }
 
-    fn add_alert(&mut self, decision: &Decision, alert: &Alert) {
-        let timeline = self.history.alerts.entry(alert.fingerprint).or_insert_with(|| {
-            let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels).clone();
-            self.bytes += footprint::alert(&labels);
-            AlertTimeline {
-                labels,
-                firings: Vec::with_capacity(1),
-                bare_ends: Vec::new(),
-                mutes: Vec::new(),
-                receivers: Vec::with_capacity(1),
-            }
+    fn add_receiver(&mut self, alert: Fingerprint, labels: &Labels, receiver: &Arc<str>, at: Time) {
+        let timeline = self.history.alerts.entry(alert).or_insert_with(|| {
+            self.bytes += footprint::alert(labels);
+            AlertTimeline::of(labels.clone())
         });
 
-        match timeline.receivers.iter_mut().find(|(receiver, _)| *receiver == decision.receiver) {
-            Some((_, last)) => *last = decision.last.max(*last),
+        match timeline.receivers.iter_mut().find(|(known, _)| known == receiver) {
+            Some((_, last)) => *last = at.max(*last),
             None => {
                 self.bytes += footprint::RECEIVER;
-                timeline.receivers.push((Arc::clone(&decision.receiver), decision.last));
+                timeline.receivers.reserve_exact(1);
+                timeline.receivers.push((Arc::clone(receiver), at));
+            }
+        }
+    }
+
+    fn add_alert(&mut self, decision: &Decision, alert: &Alert, is_in_period: bool) {
+        if is_in_period {
+            let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels);
+            self.add_receiver(alert.fingerprint, labels, &decision.receiver, decision.last);
+        } else {
+            let timeline = self.history.alerts.get(&alert.fingerprint).filter(|_| self.query.fallbacks);
+            if timeline.is_none_or(|it| it.fired_again.is_some_and(|at| at <= firings::seen_at(decision, alert))) {
+                return;
             }
         }
 
-        let is_exact = alert.starts_at.is_some();
-        let end = if is_exact { alert.ends_at } else { (alert.status == Status::Resolved).then_some(decision.at) };
-        let firing = Firing { start: alert.starts_at.unwrap_or(decision.at), end, last_seen: decision.last, is_exact };
-        let list = if firing.is_bare_end() { &mut timeline.bare_ends } else { &mut timeline.firings };
-        match list.binary_search_by_key(&firing.start, |known| known.start) {
-            Ok(index) => list[index].absorb(firing),
-            Err(index) => {
-                self.bytes += footprint::FIRING;
-                list.insert(index, firing);
+        let fate = Fate::of(decision, alert, || self.target(decision)).unwrap_or_default();
+        let Some(timeline) = self.history.alerts.get_mut(&alert.fingerprint) else { return };
+
+        let mut spans = Vec::new();
+        if let Some(first) = firings::covering(&timeline.firings, decision, alert) {
+            // An alert that expires and goes on between two flushes looks the same at both.
+            let repeated =
+                timeline.firings[first + 1..].iter().take_while(|it| decision.count > 1 && it.learned <= decision.last);
+            for index in first..=first + repeated.count() {
+                let firing = &mut timeline.firings[index];
+                // After a restart, a flush has only what the disk had.
+                let is_live = || !self.history.coverage.has_start_between(firing.last_seen, decision.at);
+                if !firing.is_running && firing.end.is_none() && is_live() {
+                    firing.end = alert.ends_at.filter(|end| *end >= firing.start);
+                    firing.last_seen = firing.last_seen.max(firing.end.unwrap_or(decision.last));
+                }
+
+                timeline.fates[index].add(fate.clone());
+                let from = if index == first { decision.at } else { firing.learned };
+                spans.push((firing.start, from, decision.last));
             }
+        } else if is_in_period && let Some(start) = self.infer(decision, alert, fate) {
+            spans.push((start, decision.at, decision.last));
         }
 
-        if end.is_some() || alert.notified {
+        if alert.status == Status::Resolved || alert.ends_at.is_some() {
             return;
         }
-        let Some(by) = &alert.muted else { return };
-
-        let is_same = |mute: &&mut Mute| {
-            mute.receiver == decision.receiver
-                && mute.by == *by
-                && mute.from - PAUSE <= decision.last
-                && decision.at <= mute.last + PAUSE
-        };
-        if let Some(mute) = timeline.mutes.iter_mut().rev().find(is_same) {
-            mute.from = mute.from.min(decision.at);
-            mute.last = mute.last.max(decision.last);
-        } else {
-            self.bytes += footprint::mute(by);
-            if timeline.mutes.is_empty() {
-                timeline.mutes.reserve_exact(1);
+        let Some(by) = alert.muted.as_ref().filter(|_| !alert.notified) else {
+            if let Some(mutes) = self.mutes.get_mut(&alert.fingerprint) {
+                mutes.add_clear(decision);
             }
-            timeline.mutes.push(Mute {
-                from: decision.at,
-                last: decision.last,
-                receiver: Arc::clone(&decision.receiver),
-                by: Arc::clone(by),
-            });
+            return;
+        };
+        for (firing, from, last) in spans.into_iter().filter(|(_, from, last)| from <= last) {
+            let mute = Mute { from, last, receiver: Arc::clone(&decision.receiver), by: Arc::clone(by), firing };
+            if self.mutes.entry(alert.fingerprint).or_default().add(mute, &decision.node) {
+                self.bytes += footprint::mute(by);
+            }
         }
+    }
+
+    /// Takes `alert` for a firing, unless a node would have recorded one. Returns its start.
+    fn infer(&mut self, decision: &Decision, alert: &Alert, fate: Fate) -> Option<Time> {
+        let coverage = &self.history.coverage;
+        let firing = firings::inferred(decision, alert)?;
+        if coverage.is_recorded(firing.end.unwrap_or(decision.at)) && Some(firing.start) > coverage.dropped_until {
+            return None;
+        }
+
+        let known = self.inferred.entry(alert.fingerprint).or_insert_with(|| Vec::with_capacity(1));
+        match known.binary_search_by_key(&firing.start, |(known, _)| known.start) {
+            Ok(index) => {
+                known[index].0.absorb(&firing);
+                known[index].1.add(fate);
+            }
+            Err(index) => {
+                self.bytes += footprint::FIRING;
+                known.insert(index, (firing, fate));
+            }
+        }
+        Some(firing.start)
     }
 
     fn target(&mut self, decision: &Decision) -> Option<Arc<Target>> {
@@ -193,19 +374,35 @@ impl Collector {
         Some(target)
     }
 
+    fn add_alarms(&mut self, decision: &Decision, at: Time) {
+        for reported in decision.reported.iter().filter(|reported| !decision.cut.contains(&reported.alarm)) {
+            let alarm = decision.alerts.iter().find(|alert| alert.fingerprint == reported.alarm);
+            let Some((alarm, target)) = alarm.zip(self.target(decision)) else { continue };
+
+            let labels = alarm.labels.clone().unwrap_or_default();
+            let message = Fallback { at, target, node: Arc::clone(sender(decision)), alerts: Vec::new() };
+            self.bytes += footprint::alarm(&labels);
+            self.alarms.push(Alarm {
+                message,
+                reported: reported.clone(),
+                labels,
+                start: alarm.starts_at.unwrap_or(at),
+            });
+        }
+    }
+
     fn add_never_delivered(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
         let Some(target) = self.target(decision) else { return };
 
         self.bytes += alerts.len() * footprint::NEVER_DELIVERED;
-        self.history.never_delivered.extend(alerts.iter().map(|alert| NeverDelivered {
-            at,
-            target: Arc::clone(&target),
-            alert: alert.fingerprint,
-            start: alert.starts_at.unwrap_or(at),
-        }));
+        for alert in alerts {
+            let start = self.start_of(decision, alert);
+            let lost = NeverDelivered { at, target: Arc::clone(&target), alert: alert.fingerprint, start };
+            self.history.never_delivered.push(lost);
+        }
     }
 
-    /// Adds `decision` to the history as a sent notification or as a failed attempt. `alerts` are those of its alerts
+    /// Adds `decision` to the history as a sent notification or as failed attempts. `alerts` are those of its alerts
     /// that match the query. Nothing is added if none of them was in the message.
     fn add_attempt(&mut self, decision: &Decision, at: Time, alerts: &[&Alert]) {
         let sent_as = |status| -> Box<[Fingerprint]> {
@@ -213,33 +410,28 @@ impl Collector {
             sent.map(|alert| alert.fingerprint).collect()
         };
         let firing = sent_as(Status::Firing);
-        let resolved = sent_as(Status::Resolved);
+        let mut resolved = sent_as(Status::Resolved);
         if firing.is_empty() && resolved.is_empty() {
             return;
         }
 
         let Some(target) = self.target(decision) else { return };
-        let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref()).map(Box::<str>::from);
+        let error = decision.attempt.as_ref().and_then(|attempt| attempt.error.as_deref());
 
         if decision.outcome == Outcome::Failed {
-            let failure = Failure {
-                from: at,
-                last: decision.last,
-                target,
-                attempts: decision.count,
-                error: error.unwrap_or_else(|| "no answer".into()),
-                alerts: [&*firing, &*resolved].concat(),
-                resolved: resolved.into(),
-                delivered_before: Vec::new(),
-                delivered_at: None,
+            let Some((from, last, count)) = decision.made_between(self.history.from, self.history.until) else {
+                return;
             };
-            self.bytes += footprint::failure(&failure);
-            self.history.failures.push(failure);
+            let mut alerts = [&*firing, &*resolved].concat().into_boxed_slice();
+            alerts.sort_unstable();
+            resolved.sort_unstable();
+
+            let attempts = Attempts { from, last, count, error: error.unwrap_or("no answer").into(), alerts, resolved };
+            self.bytes += footprint::attempts(&attempts);
+            self.attempts.push((target, attempts));
             return;
         }
 
-        let sending_node =
-            if decision.is_peer_notification() { decision.claim.as_ref().map(|claim| &claim.holder) } else { None };
         let is_unfiltered =
             self.query.fingerprint.is_none() && self.query.matchers.is_empty() && self.query.words.is_empty();
         let unlisted_may_fire = is_unfiltered && decision.omitted() > 0 && decision.totals.firing > 0;
@@ -250,7 +442,7 @@ impl Collector {
         let notified = Notified {
             at,
             target,
-            node: Arc::clone(sending_node.unwrap_or(&decision.node)),
+            node: Arc::clone(sender(decision)),
             why: decision.why,
             is_firing: firing.iter().any(|alert| cut.binary_search(alert).is_err()) || unlisted_may_fire,
             firing,
@@ -258,9 +450,9 @@ impl Collector {
             cut,
             is_shortened: decision.attempt.as_ref().is_some_and(|attempt| attempt.is_shortened()),
             took: decision.attempt.as_ref().map(|attempt| attempt.took),
-            degradation: error,
+            degradation: error.map(Box::from),
             silence_ended: decision.silence_ended.clone(),
-            is_recorded_by_peer: sending_node.is_some(),
+            is_recorded_by_peer: decision.is_peer_notification() && decision.claim.is_some(),
         };
 
         self.bytes += footprint::notification(&notified);
@@ -285,41 +477,59 @@ impl Collector {
         while self.bytes > self.bytes_max / 8 * 7
             && let Some(last) = self.end_of_oldest_events()
         {
-            self.cut(last + TimeDelta::microseconds(1));
+            self.drop_before(last + TimeDelta::microseconds(1));
             self.count_bytes();
         }
     }
 
     fn count_bytes(&mut self) {
-        let targets: usize = self.targets.iter().map(|target| footprint::target(target)).sum();
-        self.bytes = footprint::history(&self.history) + targets + self.silences.bytes;
+        self.bytes = footprint::history(&self.history)
+            + self.targets.iter().map(|target| footprint::target(target)).sum::<usize>()
+            + self.pieces.values().map(Vec::len).sum::<usize>() * footprint::PIECE
+            + self.inferred.values().map(Vec::len).sum::<usize>() * footprint::FIRING
+            + self.mutes.values().flat_map(Mutes::iter).map(|mute| footprint::mute(&mute.by)).sum::<usize>()
+            + self.attempts.iter().map(|(_, attempts)| footprint::attempts(attempts)).sum::<usize>()
+            + self.alarms.iter().map(|alarm| footprint::alarm(&alarm.labels)).sum::<usize>()
+            + self.silences.bytes;
     }
 
-    /// Returns the cut-off time for dropping the oldest sixteenth of the history's firings, notifications and failures.
-    /// `None` if the history has none.
+    /// Returns the cut-off time for dropping the oldest sixteenth of the history's alerts, firings, notifications and
+    /// failures. `None` if the history has none.
     fn end_of_oldest_events(&self) -> Option<Time> {
-        let MergedHistory { alerts, notifications, failures, .. } = &self.history;
-        let firings = alerts.values().flat_map(|timeline| timeline.firings.iter().chain(&timeline.bare_ends));
+        let MergedHistory { alerts, notifications, .. } = &self.history;
+        let inferred = self.inferred.values().flatten().map(|(firing, _)| firing);
+        let firings = alerts.values().flat_map(|timeline| &timeline.firings).chain(inferred);
+
         let mut times: Vec<Time> = firings.map(|firing| firing.last_seen).collect();
+        times.extend(alerts.values().flat_map(|timeline| &timeline.receivers).map(|(_, last)| *last));
         times.extend(notifications.iter().map(|notified| notified.at));
-        times.extend(failures.iter().map(|failure| failure.last));
+        times.extend(self.attempts.iter().map(|(_, attempts)| attempts.last));
+        times.extend(self.alarms.iter().map(|alarm| alarm.message.at));
 
         times.sort_unstable();
         times.get(times.len() / 16).copied()
     }
 
     /// Drops the events that ended before `from`, and notes that the history was too large.
-    fn cut(&mut self, from: Time) {
+    fn drop_before(&mut self, from: Time) {
         let history = &mut self.history;
         history.notifications.retain(|notified| notified.at >= from);
-        history.failures.retain(|failure| failure.last >= from);
         history.never_delivered.retain(|lost| lost.at >= from);
+        self.attempts.retain(|(_, attempts)| attempts.last >= from);
+        self.alarms.retain(|alarm| alarm.message.at >= from);
+
         history.alerts.retain(|_, timeline| {
-            timeline.firings.retain(|firing| firing.last_seen >= from);
-            timeline.bare_ends.retain(|end| end.last_seen >= from);
-            timeline.mutes.retain(|mute| mute.last >= from);
+            timeline.drop_firings_before(from);
             timeline.receivers.retain(|(_, last)| *last >= from);
-            !timeline.firings.is_empty() || !timeline.bare_ends.is_empty()
+            !timeline.firings.is_empty() || !timeline.receivers.is_empty()
+        });
+        self.inferred.retain(|_, inferred| {
+            inferred.retain(|(firing, _)| firing.last_seen >= from);
+            !inferred.is_empty()
+        });
+        self.mutes.retain(|alert, mutes| {
+            mutes.drop_before(from);
+            history.alerts.contains_key(alert)
         });
         self.targets.retain(|target| Arc::strong_count(target) > 1);
 
@@ -329,7 +539,7 @@ impl Collector {
         }
     }
 
-    /// Removes duplicates, joins the log entries about the same firing or series of failures, and returns the history.
+    /// Removes duplicates, joins the records about the same firing, mute or series of failures, and returns the history.
     ///
     /// `nodes` says which nodes answered and how far back their logs reach, so that the history can state what it
     /// lacks. If `nodes` is empty, no node counts as missing.
@@ -337,34 +547,61 @@ impl Collector {
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
         self.dedup_notifications();
         let mut history = self.history;
+        history.gaps.extend(self.silences.is_cut.then_some(Gap::ManySilences));
         history.silences = self.silences.finish();
-        history.note_gaps(nodes);
+        history.note_missing_logs(nodes, self.named, &self.silent);
         history.notifications.retain(|notified| notified.at >= history.from);
 
+        // The records would have a firing that still runs.
+        let may_run = !history.coverage.is_recorded(self.now) || history.coverage.dropped_until.is_some();
+        for (alert, timeline) in &mut history.alerts {
+            if let Some(inferred) = self.inferred.remove(alert) {
+                timeline.add_inferred(inferred, may_run);
+            }
+            timeline.mutes = self.mutes.remove(alert).map(|mutes| mutes.finish(timeline)).unwrap_or_default();
+        }
+
+        let never_delivered = std::mem::take(&mut history.never_delivered);
+        let deliveries = Deliveries::of(&history);
+        (history.failures, history.never_delivered) =
+            (deliveries.series(self.attempts), deliveries.never_delivered(never_delivered));
+
+        history.add_fallbacks(self.alarms);
+        if self.has_firings {
+            history.note_missing_records(nodes, &self.query);
+        }
         for timeline in history.alerts.values_mut() {
-            timeline.firings = joined(&timeline.firings);
-            end_open_firings(timeline);
+            // Without its notifications, a firing would look like a lost page.
+            timeline.drop_firings_before(history.from);
         }
-
-        let mut by_target: HashMap<*const Target, Vec<usize>> = HashMap::new();
-        for (index, notified) in history.notifications.iter().enumerate() {
-            by_target.entry(Arc::as_ptr(&notified.target)).or_default().push(index);
-        }
-
-        let mut failures = joined_failures(std::mem::take(&mut history.failures), &history.notifications, &by_target);
-        for failure in &mut failures {
-            failure.delivered_before = delivered_before(failure, &history, &by_target);
-        }
-        history.failures = failures;
-        history.never_delivered =
-            dedup_never_delivered(std::mem::take(&mut history.never_delivered), &history, &by_target);
         history
     }
 }
 
-impl Target {
-    fn order(&self) -> impl Ord {
-        (&self.receiver, &self.integration, &self.group_key)
+fn sender(decision: &Decision) -> &Arc<str> {
+    decision.claim.as_ref().filter(|_| decision.is_peer_notification()).map_or(&decision.node, |claim| &claim.holder)
+}
+
+impl AlertTimeline {
+    fn drop_firings_before(&mut self, from: Time) {
+        let is_kept = |firing: &Firing| firing.is_running || firing.last_seen >= from;
+        let mut kept = self.firings.iter().map(is_kept);
+        self.fates.retain(|_| kept.next() == Some(true));
+        self.firings.retain(is_kept);
+    }
+
+    fn add_inferred(&mut self, inferred: Vec<(Firing, Fate)>, may_run: bool) {
+        let recorded = Vec::from_iter(self.firings.iter().copied().zip(std::mem::take(&mut self.fates)));
+        firings::add_inferred(&mut self.firings, &Vec::from_iter(inferred.iter().map(|(firing, _)| *firing)));
+        if let Some(last) = self.firings.last_mut().filter(|last| !last.is_recorded) {
+            last.is_running = may_run && last.end.is_none();
+        }
+
+        self.fates = vec![Fate::default(); self.firings.len()];
+        for (firing, fate) in recorded.into_iter().chain(inferred) {
+            let index = self.index_at(firing.start);
+            self.fates[index].add(fate);
+        }
     }
 }
 
@@ -375,143 +612,4 @@ impl Notified {
         let size = (self.firing.len(), self.resolved.len());
         (self.target.order(), self.is_recorded_by_peer, Reverse(size), &self.node, &self.firing, &self.resolved)
     }
-}
-
-impl Firing {
-    /// Merges `other` into `self`, where both describe the same period in which an alert fired. The more recent
-    /// observation decides the end time. One exception: "still firing" replaces a known end only if it was observed
-    /// more than [`STALE`] later, since a node may learn of the end late.
-    fn absorb(&mut self, other: Firing) {
-        let weight = |firing: &Firing| firing.last_seen + if firing.end.is_some() { STALE } else { TimeDelta::zero() };
-        let end = if weight(&other) > weight(self) { other.end } else { self.end };
-        *self = Firing { end, last_seen: self.last_seen.max(other.last_seen), ..*self };
-    }
-}
-
-/// Merges entries that describe the same firing of an alert although their start times differ. This happens because two
-/// Prometheus replicas report different starts, and older releases logged none. `sorted` is ordered by start.
-fn joined(sorted: &[Firing]) -> Vec<Firing> {
-    let mut all: Vec<Firing> = Vec::with_capacity(sorted.len());
-    for firing in sorted {
-        match all.last_mut() {
-            Some(last) if firing.is_exact && firing.start < last.end.unwrap_or(last.last_seen) => last.absorb(*firing),
-            Some(last) if !firing.is_exact && (last.end.is_none() || firing.end.is_some()) => {
-                last.end = last.end.or(firing.end);
-                last.last_seen = firing.last_seen;
-            }
-            _ => all.push(*firing),
-        }
-    }
-
-    all
-}
-
-/// Ends each firing that has no end on record with the first bare end after it. A second post of an end replaces the
-/// alert's start, so a flush that comes after both records only that post.
-fn end_open_firings(timeline: &mut AlertTimeline) {
-    for end in &timeline.bare_ends {
-        // The log has whole seconds, so a firing with the same start may have come before this end or after it.
-        let earlier = timeline.firings.partition_point(|firing| firing.start < end.start);
-        let mut candidates = timeline.firings.iter_mut().skip(earlier.saturating_sub(1)).take(2);
-
-        if let Some(open) = candidates.find(|firing| firing.end.is_none() && firing.start <= end.start) {
-            open.absorb(*end);
-        }
-    }
-}
-
-/// Removes duplicates from `all`, the alerts that ended before they could be delivered, so that one entry remains for
-/// each firing and destination. Also removes the alerts that some node did deliver.
-///
-/// This is needed because every node logs the alerts that it gives up on, even a node that was partitioned while
-/// another one delivered them.
-fn dedup_never_delivered(
-    mut all: Vec<NeverDelivered>,
-    history: &MergedHistory,
-    by_target: &HashMap<*const Target, Vec<usize>>,
-) -> Vec<NeverDelivered> {
-    all.sort_by(|a, b| (a.at, a.target.order()).cmp(&(b.at, b.target.order())));
-
-    let mut seen = HashSet::new();
-    all.retain_mut(|lost| {
-        let Some(timeline) = history.alerts.get(&lost.alert) else { return false };
-        // The alert did fire, even if the period has only its end.
-        let Some(firing) = timeline.firing_at(lost.start).or(timeline.bare_ends.first()) else { return false };
-        lost.start = firing.start;
-
-        let indices = by_target.get(&Arc::as_ptr(&lost.target)).map(Vec::as_slice).unwrap_or_default();
-        let first = indices.partition_point(|index| history.notifications[*index].at < firing.start);
-        let later = indices[first..].iter().map(|index| &history.notifications[*index]);
-        let mut during =
-            later.take_while(|sent| sent.at <= lost.at + STALE && timeline.firing_at(sent.at) == Some(firing));
-
-        let is_first = seen.insert((Arc::as_ptr(&lost.target), lost.alert, lost.start));
-        is_first && !during.any(|sent| sent.firing.contains(&lost.alert))
-    });
-    all
-}
-
-/// Merges consecutive `failures` for the same integration and group into one series, unless a successful notification
-/// or a long pause lies between them. Sets a series' `delivered_at` if a retry succeeded.
-fn joined_failures(
-    mut failures: Vec<Failure>,
-    notifications: &[Notified],
-    by_target: &HashMap<*const Target, Vec<usize>>,
-) -> Vec<Failure> {
-    failures.sort_by(|a, b| (a.from, a.target.order()).cmp(&(b.from, b.target.order())));
-    let next = |failure: &Failure| {
-        let indices = by_target.get(&Arc::as_ptr(&failure.target))?;
-        let first = indices.partition_point(|index| notifications[*index].at < failure.from);
-        indices.get(first).map(|index| &notifications[*index])
-    };
-
-    let mut all = Vec::<Failure>::new();
-    let mut open = HashMap::new();
-    for failure in failures {
-        let before = open.get(&Arc::as_ptr(&failure.target)).and_then(|index: &usize| all.get_mut(*index));
-        if let Some(run) = before
-            && failure.from - run.last < PAUSE
-            && next(run).is_none_or(|next| next.at >= failure.from)
-        {
-            run.last = run.last.max(failure.last);
-            run.attempts = run.attempts.saturating_add(failure.attempts);
-            run.error = failure.error;
-            for (all, more) in [(&mut run.alerts, failure.alerts), (&mut run.resolved, failure.resolved)] {
-                all.extend(more);
-                all.sort_unstable();
-                all.dedup();
-            }
-        } else {
-            open.insert(Arc::as_ptr(&failure.target), all.len());
-            all.push(failure);
-        }
-    }
-
-    for run in &mut all {
-        let has_them =
-            |next: &&Notified| next.firing.iter().chain(&next.resolved).any(|alert| run.alerts.contains(alert));
-        run.delivered_at = next(run).filter(has_them).map(|next| next.at).filter(|at| *at - run.last < PAUSE);
-    }
-    all
-}
-
-/// Returns which alerts in `failure`, a series of failed attempts to notify, had already reached the integration as
-/// firing in an earlier notification.
-fn delivered_before(
-    failure: &Failure,
-    history: &MergedHistory,
-    by_target: &HashMap<*const Target, Vec<usize>>,
-) -> Vec<Fingerprint> {
-    let all = &history.notifications;
-    let indices = by_target.get(&Arc::as_ptr(&failure.target)).map(Vec::as_slice).unwrap_or_default();
-    let earlier = &indices[..indices.partition_point(|index| all[*index].at <= failure.from)];
-
-    let was_delivered = |alert: &Fingerprint| {
-        let Some(firing) = history.alerts.get(alert).and_then(|timeline| timeline.firing_at(failure.last)) else {
-            return false;
-        };
-        let mut of_firing = earlier.iter().rev().map(|index| &all[*index]).take_while(|sent| sent.at >= firing.start);
-        of_firing.any(|sent| sent.firing.contains(alert) && !sent.has_cut(*alert))
-    };
-    failure.alerts.iter().copied().filter(was_delivered).collect()
 }

@@ -1,12 +1,17 @@
 //! Estimates how many bytes the parts of a [`MergedHistory`] take. The estimates include spare capacity, and what a web
 //! page or a report builds from each part.
 
-use super::{AlertTimeline, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified, Target};
+use super::{
+    AlertTimeline, Attempts, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified, Target,
+    fates::{Alarm, Fate},
+    firings::Piece,
+};
 use crate::{alert::Labels, history::decision_log::Muted};
 
-/// The estimated memory in bytes for one firing of an alert. It counts three copies, because a report also keeps each
-/// firing in a table and in a list.
-pub const FIRING: usize = 3 * size_of::<Firing>();
+/// The estimated memory in bytes for one firing of an alert. It counts further copies, because a report or a timeline
+/// also keeps each firing in a table and in a list.
+pub const FIRING: usize = 3 * size_of::<Firing>() + size_of::<Fate>();
+pub const PIECE: usize = size_of::<Piece>() * 3 / 2;
 /// The estimated memory in bytes that the history needs per alert and receiver. It includes the web UI's explanation of
 /// why that receiver was or was not notified of the alert.
 pub const RECEIVER: usize = 200;
@@ -40,23 +45,24 @@ pub fn notification(sent: &Notified) -> usize {
     size_of::<Notified>() * 3 / 2 + alerts + sent.degradation.as_deref().map_or(0, str::len)
 }
 
-pub fn failure(failure: &Failure) -> usize {
-    // `delivered_before` is filled later, with at most the same alerts.
-    let alerts = 2 * size_of_val(failure.alerts.as_slice()) + size_of_val(failure.resolved.as_slice());
-    2 * size_of::<Failure>() + alerts + failure.error.len()
+pub fn attempts(attempts: &Attempts) -> usize {
+    // Their series has the same alerts once more, and those of them that were delivered before.
+    let alerts = 3 * size_of_val(&*attempts.alerts) + 2 * size_of_val(&*attempts.resolved);
+    size_of::<Failure>() + 2 * size_of::<Attempts>() + alerts + attempts.error.len()
 }
 
-/// Estimates the memory of `history` in bytes. The notifications' destinations (`Target`) are not included, because
-/// they are shared, and the caller counts them once.
+pub fn alarm(labels: &Labels) -> usize {
+    3 * size_of::<Alarm>() + labels.size()
+}
+
+/// Estimates the memory in bytes of what `history` has while it is collected. The notifications' destinations (`Target`)
+/// are not included, because they are shared, and the caller counts them once.
 pub fn history(history: &MergedHistory) -> usize {
     let timeline = |timeline: &AlertTimeline| {
-        let mutes: usize = timeline.mutes.iter().map(|each| mute(&each.by)).sum();
-        let firings = timeline.firings.len() + timeline.bare_ends.len();
-        alert(&timeline.labels) + firings * FIRING + timeline.receivers.len() * RECEIVER + mutes
+        alert(&timeline.labels) + timeline.firings.len() * FIRING + timeline.receivers.len() * RECEIVER
     };
 
     history.alerts.values().map(timeline).sum::<usize>()
         + history.notifications.iter().map(notification).sum::<usize>()
-        + history.failures.iter().map(failure).sum::<usize>()
         + history.never_delivered.len() * NEVER_DELIVERED
 }

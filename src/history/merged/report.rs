@@ -3,17 +3,18 @@
 
 mod counting;
 
-use std::{fmt, str::FromStr, sync::Arc};
+use std::{collections::HashSet, fmt, str::FromStr, sync::Arc};
 
 use chrono::NaiveTime;
 use serde::{Deserialize, Serialize};
 
 use self::counting::Counter;
-use super::{Gap, MergedHistory};
+use super::{Gap, MergedHistory, outcomes::Untold};
 use crate::{
     alert::Labels,
     base::{clock::Time, time_zones::Tz},
-    history::shadow::Comparison,
+    config::Config,
+    history::{decision_log::Query, shadow::Comparison},
     state::silence::Silence,
 };
 
@@ -51,6 +52,10 @@ pub struct Report {
     pub total: Row,
     /// The report's statistics for each integration of each receiver, one row each.
     pub receivers: Vec<Row>,
+    /// The receivers, or single integrations of them, that have accepted no message. Empty if alerts are filtered.
+    pub idle_receivers: Vec<String>,
+    #[serde(flatten)]
+    pub untold: Untold,
     pub by: String,
     /// The statistics by label value: in a report by `alertname`, one row per receiver and alert name. Rows with the
     /// most firing notifications come first. A notification about several alert names counts in each of their rows. One
@@ -186,8 +191,8 @@ impl Report {
         let (subjects, subjects_left_out) = counter.subjects();
 
         let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
-        let gaps = history.gaps.iter().filter(|gap| !is_cut(gap) || history.from > from);
-        let mut gaps: Vec<String> = gaps.map(|gap| gap.text(&options.time(history.from))).collect();
+        let gaps = history.gaps.iter().filter(|gap| (!is_cut(gap) || history.from > from) && !gap.is_of_silences());
+        let mut gaps: Vec<String> = gaps.map(|gap| gap.text(history.from, |at| options.time(at))).collect();
         if subjects_left_out > 0 {
             let all = subjects.len() + subjects_left_out;
             gaps.push(format!(
@@ -207,10 +212,18 @@ impl Report {
             shadow: None,
             total: counter.total(),
             receivers: counter.receivers(),
+            idle_receivers: Vec::new(),
+            untold: Untold::default(),
             by: options.by.clone(),
             subjects,
             subjects_left_out,
         }
+    }
+
+    /// Adds the firings that nobody was told of. `history` must have been read with their outcomes.
+    #[must_use]
+    pub fn with_untold(self, history: &MergedHistory, options: &ReportOptions) -> Self {
+        Report { untold: Untold::of(history, self.from, |at| options.time(at)), ..self }
     }
 
     /// Returns the report as one CSV table. The rows per integration come first, followed by the rows per label value,
@@ -243,6 +256,32 @@ impl Report {
 
         String::from_utf8(writer.into_inner().unwrap_or_default()).unwrap_or_default()
     }
+}
+
+/// Returns the receivers of `config` that have accepted nothing in `history`, whose keys are the least proven. If only some
+/// integrations of a receiver are idle, those are named. `history` must still have the heartbeats.
+#[must_use]
+pub fn idle_receivers(history: &MergedHistory, config: &Config, query: &Query) -> Vec<String> {
+    if !query.matchers.is_empty() || !query.words.is_empty() {
+        return Vec::new();
+    }
+
+    let targets = history.notifications.iter().map(|sent| &sent.target);
+    let used: HashSet<_> =
+        targets.map(|to| (&*to.receiver, &*to.integration.kind, to.integration.index as usize)).collect();
+    let is_wanted = |name: &str| query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(name));
+
+    let mut names = Vec::new();
+    for receiver in config.receivers.iter().filter(|receiver| is_wanted(&receiver.name)) {
+        let all = &receiver.integrations;
+        let idle = Vec::from_iter(all.iter().filter(|one| !used.contains(&(&*receiver.name, one.kind, one.index))));
+        if !idle.is_empty() && idle.len() == all.len() {
+            names.push(receiver.name.to_string());
+        } else {
+            names.extend(idle.iter().map(|one| format!("{} ({}[{}])", receiver.name, one.kind, one.index)));
+        }
+    }
+    names
 }
 
 /// Returns `text` with an apostrophe in front if it begins like a formula. A spreadsheet would otherwise evaluate the

@@ -1,22 +1,29 @@
 //! One timeline for all alerts of a [`MergedHistory`]: what happened in a period, oldest first.
 //!
-//! `entries` lists the single events, this file folds them into lines, and `wording` puts a line into words.
+//! It begins with a summary of the firings. This file folds the events into lines, and `wording` puts a line into words.
 
-mod entries;
+mod silence_wording;
 mod wording;
 
-use std::{collections::BTreeMap, fmt::Write as _};
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    fmt::Write as _,
+};
 
-use chrono::TimeDelta;
 use serde::Serialize;
 
-use self::{entries::Entry, wording::Wording};
-use super::{Gap, MergedHistory};
+pub use self::silence_wording::changes;
+use self::wording::Wording;
+use super::{
+    Depth, Event, Gap, MergedHistory, What,
+    outcomes::{self, NameSummary, Untold},
+    words::{self, word},
+};
 use crate::{
     alert::Labels,
     base::{blocking, clock::Time, time_zones::Tz},
     go::text::format_api_time,
-    history::decision_log::{Query, Reader},
+    history::decision_log::{Muted, Query, Reader},
     state::silence::Silences,
 };
 
@@ -24,8 +31,9 @@ use crate::{
 const ALIKE_MAX: usize = 5;
 /// More lines than this in one minute become one line if they are of the same [`Kind`].
 const OF_A_KIND_MAX: usize = 20;
-/// How long after the period the logs are read, because a firing or an end is recorded only at the next flush.
-const RECORDED_WITHIN: TimeDelta = TimeDelta::minutes(15);
+/// The maximum numbers of alert names, and of lines about firings that nobody was told of, in the text and on the page.
+const NAMES_MAX: usize = 50;
+const UNTOLD_MAX: usize = 20;
 
 pub struct TimelineOptions {
     pub zone: Tz,
@@ -49,6 +57,11 @@ pub struct Timeline {
     pub shadow: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_out: Option<LeftOut>,
+    pub summary: Vec<NameSummary>,
+    /// The number of all alert names that fired.
+    pub summary_count: usize,
+    #[serde(flatten)]
+    pub untold: Untold,
     pub events: Vec<Line>,
     #[serde(skip)]
     zone: Tz,
@@ -62,7 +75,7 @@ pub struct LeftOut {
     pub counts: BTreeMap<Kind, usize>,
 }
 
-/// One event, or several of one minute.
+/// One event, several of one minute, or the mutes of one silence.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Line {
@@ -84,6 +97,25 @@ pub struct Line {
     pub node: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub silence: Option<SilenceStep>,
+    /// Until when the attempts failed or the alerts were muted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last: Option<Time>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attempts: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub muted_by: Option<MutedBy>,
+    /// The receivers of mutes, if there are several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receivers: Vec<String>,
+}
+
+#[derive(Debug, PartialEq, Serialize)]
+pub struct MutedBy {
+    pub kind: &'static str,
+    /// The ids of the silences, the fingerprint of the inhibiting alert, or the names of the time intervals.
+    pub names: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -123,6 +155,19 @@ pub enum Kind {
 }
 
 impl Kind {
+    fn of(event: &Event<'_>) -> Self {
+        match event.what {
+            What::AlreadyFiring(..) => Kind::Firing,
+            What::Fired(..) => Kind::Fired,
+            What::Resolved(..) => Kind::Resolved,
+            What::Notified(_) | What::Fallback(_) => Kind::Notified,
+            What::Failed(..) => Kind::Failed,
+            What::NeverDelivered(_) => Kind::Undelivered,
+            What::Muted(..) => Kind::Muted,
+            What::Silence(_) => Kind::Silence,
+        }
+    }
+
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -147,67 +192,115 @@ impl Timeline {
         options: &TimelineOptions,
         now: Time,
     ) -> Self {
-        let until = query.until.map_or(now, |until| until.min(now));
-        let since = query.since.unwrap_or(Time::UNIX_EPOCH);
-        let wider = Query {
-            since: Some(since),
-            until: Some(until + RECORDED_WITHIN),
-            silences: true,
-            is_exhaustive: true,
-            ..query.clone()
-        };
-
-        let mut history = MergedHistory::read(reader, &wider, now).await;
+        let mut history = MergedHistory::read(reader, query, Depth::Outcomes, now).await;
         blocking::run(|| {
             history.add_stored_silences(silences.all());
-            Timeline::of(history, since, until, options)
+            Timeline::of(history, query.since.unwrap_or(Time::UNIX_EPOCH), options)
         })
     }
 
-    /// Builds the timeline of the part of `history` from `since` to `until`.
+    /// Builds the timeline of `history`, which was asked for from `since` on.
     #[must_use]
-    pub fn of(mut history: MergedHistory, since: Time, until: Time, options: &TimelineOptions) -> Self {
+    pub fn of(mut history: MergedHistory, since: Time, options: &TimelineOptions) -> Self {
+        let (zone, until) = (options.zone, history.until);
         let from = since.max(history.from).min(until);
         // A sender may date a firing back to before the first record.
         let earliest = if history.gaps.contains(&Gap::TooLarge) { from } else { since };
-        history.notifications.retain(|sent| sent.at <= until);
         let heartbeats_left_out = if options.has_heartbeats { 0 } else { history.leave_out_heartbeats() };
 
-        let entries = entries::all(&history, earliest, until);
-        let wording = Wording::new(&history, options.zone);
-        let (events, left_out) = newest_lines(&entries, &wording, options.lines_max);
+        let all = history.events(earliest);
+        let (events, left_out) = newest_lines(&bundled(&all), &Wording::new(&history, zone), options.lines_max);
+        let (summary, summary_count) = outcomes::by_name(&history, earliest);
 
-        let begins = wording::time(options.zone, history.from);
         let text = |gap: &Gap| match gap {
             // The history begins no later than it ends, so its start may not be that of the record.
-            Gap::Short if history.from > until => "The record begins only after this period.".to_owned(),
-            _ => gap.text(&begins),
+            Gap::Short if history.from >= until => "The record begins only after this period.".to_owned(),
+            _ => gap.text(history.from, |at| words::time(zone, at)),
         };
         let mut gaps = Vec::from_iter(history.gaps.iter().map(text));
         // Each node lists itself first.
         gaps.sort_unstable();
-        if history.silences.is_cut {
-            gaps.push("There are too many changes of silences for one answer, so some are missing.".to_owned());
-        }
-        gaps.extend(left_out.as_ref().map(|left_out| left_out.text(options.zone)));
+        gaps.extend(left_out.as_ref().map(|left_out| left_out.text(zone)));
 
         Timeline {
             from,
             until,
-            time_zone: options.zone.name(),
+            time_zone: zone.name(),
             gaps,
             heartbeats_left_out,
             shadow: options.is_shadow,
             left_out,
+            summary,
+            summary_count,
+            untold: Untold::of(&history, earliest, |at| words::time(zone, at)),
             events,
-            zone: options.zone,
+            zone,
+        }
+    }
+
+    /// The heads of the columns of [`Self::summary_rows`].
+    pub const SUMMARY_HEADS: [&str; 6] =
+        ["Alert", "Severity", "Firings", "First began", "First accepted", "Acknowledged by"];
+
+    /// Returns the cells of the summary's first rows.
+    #[must_use]
+    pub fn summary_rows(&self) -> Vec<[String; 6]> {
+        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let row = |name: &NameSummary| {
+            let accepted = name.notified_at.zip(name.receiver.as_deref()).map(|(at, receiver)| {
+                let [began, at] = [name.first_fired_at, at].map(|at| self.zone.wall_clock(at));
+                let format = if began.date() == at.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" };
+                format!("{} by {}", at.format(format), word(receiver))
+            });
+            [
+                if name.alertname.is_empty() { "(no name)".to_owned() } else { word(&name.alertname) },
+                or_dash(name.severity.as_deref().map(word)),
+                name.firings.to_string(),
+                self.time(name.first_fired_at),
+                or_dash(accepted),
+                or_dash(name.acknowledged_by.as_deref().map(word)),
+            ]
+        };
+        self.summary.iter().take(NAMES_MAX).map(row).collect()
+    }
+
+    /// Returns the sentence about the alert names that have no row, if there are any.
+    #[must_use]
+    pub fn more_names(&self) -> Option<String> {
+        (self.summary_count > NAMES_MAX).then(|| format!("and {} more alert names", self.summary_count - NAMES_MAX))
+    }
+
+    #[must_use]
+    pub fn untold_lines(&self) -> Vec<String> {
+        self.untold.lines(UNTOLD_MAX)
+    }
+
+    fn write_summary(&self, out: &mut String) {
+        if self.summary.is_empty() {
+            return;
+        }
+
+        let mut rows = self.summary_rows();
+        rows.insert(0, Self::SUMMARY_HEADS.map(str::to_owned));
+        let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+        let widths: [usize; 6] = std::array::from_fn(width);
+        for row in &rows {
+            let cells = Vec::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")));
+            let _ = writeln!(out, "  {}", cells.join("  ").trim_end());
+        }
+        if let Some(more) = self.more_names() {
+            let _ = writeln!(out, "  {more}");
+        }
+
+        if self.untold.untold_count > 0 {
+            let _ = writeln!(out, "{}:\n- {}", self.untold.title(), self.untold_lines().join("\n- "));
         }
     }
 
     /// Formats `at` in the timeline's zone, with its date and to the second.
     #[must_use]
     pub fn time(&self, at: Time) -> String {
-        wording::time(self.zone, at)
+        words::time(self.zone, at)
     }
 
     /// Returns the timeline as plain text, with one line for each of its lines.
@@ -223,6 +316,7 @@ impl Timeline {
         if self.heartbeats_left_out > 0 {
             let _ = writeln!(out, "Notifications of heartbeats and drills are left out: {}.", self.heartbeats_left_out);
         }
+        self.write_summary(&mut out);
 
         out += if self.events.is_empty() { "\nNothing is recorded.\n" } else { "\n" };
         let width = self.events.iter().map(|line| line.kind.as_str().len()).max().unwrap_or(0);
@@ -238,29 +332,57 @@ impl LeftOut {
         let counts = Vec::from_iter(self.counts.iter().map(|(kind, count)| format!("{count} {}", kind.as_str())));
         format!(
             "The events up to {} are left out ({}). Narrow the filter, or choose the end {}.",
-            wording::time(zone, self.until),
+            words::time(zone, self.until),
             counts.join(", "),
             format_api_time(self.until)
         )
     }
 }
 
-/// Folds the newest minutes of `entries` into about `lines_max` lines, and counts the older entries.
-fn newest_lines(entries: &[Entry<'_>], wording: &Wording<'_>, lines_max: usize) -> (Vec<Line>, Option<LeftOut>) {
-    let minute = |entry: &Entry<'_>| entry.at.timestamp().div_euclid(60);
+/// Events that always share a line.
+type Bundle<'e, 'h> = Vec<&'e Event<'h>>;
+
+/// Puts each of `events` into a bundle of its own, except that the mutes by the same silences share one. A new bundle
+/// begins when they mute an alert a second time, so that no line hides a delivery or an end in between.
+fn bundled<'e, 'h>(events: &'e [Event<'h>]) -> Vec<Bundle<'e, 'h>> {
+    let mut bundles: Vec<Bundle<'e, 'h>> = Vec::with_capacity(events.len());
+    let mut open = HashMap::new();
+    for event in events {
+        if let What::Muted(alert, mute) = event.what
+            && let Muted::Silences(ids) = &*mute.by
+        {
+            let (index, firings, muted) =
+                open.entry(ids).or_insert_with(|| (bundles.len(), HashMap::new(), HashSet::new()));
+            if *firings.entry(alert).or_insert(mute.firing) != mute.firing || !muted.insert((alert, &mute.receiver)) {
+                *index = bundles.len();
+                (*firings, *muted) = (HashMap::from([(alert, mute.firing)]), HashSet::from([(alert, &mute.receiver)]));
+            }
+            if let Some(bundle) = bundles.get_mut(*index) {
+                bundle.push(event);
+                continue;
+            }
+        }
+        bundles.push(vec![event]);
+    }
+    bundles
+}
+
+/// Folds the newest minutes of `bundles` into about `lines_max` lines, and counts the older events.
+fn newest_lines(bundles: &[Bundle<'_, '_>], wording: &Wording<'_>, lines_max: usize) -> (Vec<Line>, Option<LeftOut>) {
+    let minute = |bundle: &Bundle<'_, '_>| bundle[0].at.timestamp().div_euclid(60);
     let mut lines = Vec::new();
     let mut left_out = None;
 
-    for of_minute in entries.chunk_by(|a, b| minute(a) == minute(b)).rev() {
+    for of_minute in bundles.chunk_by(|a, b| minute(a) == minute(b)).rev() {
         if lines.len() < lines_max {
             lines.extend(folded(of_minute, wording).iter().rev().filter_map(|same| wording.line(same)));
             continue;
         }
 
-        for entry in of_minute {
-            let end = || Time::from_timestamp(minute(entry) * 60 + 59, 999_000_000).unwrap_or(entry.at);
+        for bundle in of_minute {
+            let end = || Time::from_timestamp(minute(bundle) * 60 + 59, 999_000_000).unwrap_or(bundle[0].at);
             let left_out = left_out.get_or_insert_with(|| LeftOut { until: end(), counts: BTreeMap::new() });
-            *left_out.counts.entry(entry.kind()).or_default() += 1;
+            *left_out.counts.entry(Kind::of(bundle[0])).or_default() += bundle.len();
         }
     }
 
@@ -268,12 +390,12 @@ fn newest_lines(entries: &[Entry<'_>], wording: &Wording<'_>, lines_max: usize) 
     (lines, left_out)
 }
 
-/// Divides the `entries` of one minute into lines, in the order of their first entries. Folding alike entries first
+/// Divides the `bundles` of one minute into lines, in the order of their first events. Folding alike events first
 /// leaves a line of its own to the one alert that caused a storm.
-fn folded<'e, 'h>(entries: &'e [Entry<'h>], wording: &Wording<'_>) -> Vec<Vec<&'e Entry<'h>>> {
+fn folded<'e, 'h>(bundles: &[Bundle<'e, 'h>], wording: &Wording<'_>) -> Vec<Bundle<'e, 'h>> {
     let mut kinds: BTreeMap<Kind, BTreeMap<String, Vec<usize>>> = BTreeMap::new();
-    for (index, entry) in entries.iter().enumerate() {
-        kinds.entry(entry.kind()).or_default().entry(wording.likeness(entry)).or_default().push(index);
+    for (index, bundle) in bundles.iter().enumerate() {
+        kinds.entry(Kind::of(bundle[0])).or_default().entry(wording.likeness(bundle[0])).or_default().push(index);
     }
 
     let mut lines: Vec<Vec<usize>> = Vec::new();
@@ -297,5 +419,5 @@ fn folded<'e, 'h>(entries: &'e [Entry<'h>], wording: &Wording<'_>) -> Vec<Vec<&'
     }
 
     lines.sort_unstable();
-    lines.iter().map(|line| line.iter().map(|index| &entries[*index]).collect()).collect()
+    lines.iter().map(|line| line.iter().flat_map(|index| &bundles[*index]).copied().collect()).collect()
 }

@@ -200,13 +200,14 @@ impl Coordinator {
         let Coordinator { clock, membership, claims, alertmanagers, questions, .. } = self.clone();
         let asker = Arc::new(Asker { clock, membership, claims, alertmanagers, questions, records: records.clone() });
 
-        let Coordinator { clock, correction, membership, claims, gate, .. } = self.clone();
+        let Coordinator { clock, correction, membership, claims, gate, decisions, .. } = self.clone();
         let monitor = Arc::new(Monitor {
             clock,
             correction,
             membership,
             claims,
             gate,
+            decisions,
             records: records.clone(),
             clock_is_disputed: false.into(),
         });

@@ -16,6 +16,7 @@ use crate::{
         durations::{CLAIM_RENEWAL, CLOCK_ERROR, CLOCK_LEAD_MIN, HEARTBEAT},
     },
     cluster::View,
+    history::decision_log::Reader,
 };
 
 pub(super) struct Monitor {
@@ -25,6 +26,7 @@ pub(super) struct Monitor {
     pub claims: Arc<ClaimDriver>,
     pub records: Arc<Records>,
     pub gate: Arc<Gate>,
+    pub decisions: Reader,
     pub clock_is_disputed: AtomicBool,
 }
 
@@ -66,6 +68,7 @@ impl Monitor {
 
         for name in self.membership.take_lost(&view, now) {
             self.claims.on_peer_lost(&name, now);
+            self.decisions.note_departure(&name);
         }
         if self.membership.update_order(cluster.name(), &view) {
             for key in self.claims.on_new_order() {

@@ -17,6 +17,7 @@ use crate::{
     alert::timeinterval::TimeInterval,
     base::metrics::Metrics,
     config::model::{Config, Receiver, Route},
+    history::decision_log::{Routed, RoutesOf},
     pipeline::{
         inhibit::Inhibitor,
         notify::{
@@ -169,6 +170,17 @@ impl Epoch {
 
         let routes = router.routes().iter().enumerate().map(info).collect();
         Epoch { number, router, routes, inhibitor: plan.inhibitor.clone(), watches, by_route_name, by_receiver }
+    }
+
+    /// Returns the function that tells the decision log where an alert is routed.
+    pub fn routes_of(&self) -> RoutesOf {
+        let router = Arc::clone(&self.router);
+        let notifies = Vec::from_iter(self.routes.iter().map(|route| !route.integrations.is_empty()));
+        Arc::new(move |alert, labels| {
+            let paths = router.paths_of(alert, labels);
+            let reaches_nobody = paths.routes.iter().all(|index| notifies.get(index.0 as usize) != Some(&true));
+            Routed { receivers: Arc::clone(&paths.receivers), reaches_nobody }
+        })
     }
 
     pub fn route(&self, index: RouteIndex) -> Option<&Arc<RouteInfo>> {

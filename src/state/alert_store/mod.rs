@@ -9,6 +9,7 @@
 mod budget;
 mod dropped;
 mod eviction_candidates;
+mod firing_notes;
 mod limit;
 mod post_tracker;
 mod table;
@@ -42,6 +43,7 @@ use crate::{
 pub use self::{
     budget::Routing,
     dropped::{DropCause, DroppedNames},
+    firing_notes::{FiringNote, Sequel, Stage},
 };
 
 /// Returns until when the resolution of `alert` has to be stored and replicated. Until then an offline node or a backup
@@ -197,6 +199,37 @@ impl Alerts {
         }
 
         std::mem::take(&mut inner.evicted)
+    }
+
+    /// Makes the store note each start and end of a firing from now on. Somebody has to take the notes. `stopped_at` is
+    /// when the node was last stopped, unless it was killed.
+    pub fn note_firings(&self, stopped_at: Option<Time>) {
+        self.write().firings.switch_on(stopped_at);
+    }
+
+    /// Tells the store that `alert` fired anew at `start`, before the node's restart, although its sender gives an
+    /// earlier start.
+    pub fn resume_firing(&self, alert: Fingerprint, start: Time) {
+        let table = &mut *self.write();
+        if let Some(entry) = table.entries.get(&alert) {
+            table.firings.resume(&entry.lock(), start);
+        }
+    }
+
+    /// Returns the starts and ends of firings since the last call, oldest first.
+    #[must_use]
+    pub fn take_firing_notes(&self) -> Vec<FiringNote> {
+        let has_some = self.read().firings.has_pending();
+        if has_some { self.write().firings.take() } else { Vec::new() }
+    }
+
+    /// Returns the note about `entry` as it is now: running or expired. Returns `None` if a post has ended it, which is
+    /// noted already.
+    #[must_use]
+    pub fn present_firing(&self, entry: &Entry, now: Time) -> Option<FiringNote> {
+        let table = self.read();
+        let alert = entry.lock();
+        (!alert.explicit).then(|| table.firings.present(entry, &alert, now))
     }
 
     /// Returns the limit of the memory budget in bytes (`--alerts.max-memory`).

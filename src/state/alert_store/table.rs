@@ -13,6 +13,7 @@ use super::{
     budget::{self, Admission, Budget, IncomingAlert, NameId, Routing},
     dropped::{DropCause, DroppedNames},
     eviction_candidates::EvictionCandidates,
+    firing_notes::{Before, FiringNotes, Times},
     limit::Limiter,
     tombstones::Tombstones,
 };
@@ -41,6 +42,7 @@ pub(super) struct Table {
     limiter: Limiter,
     eviction_candidates: EvictionCandidates,
     pub tombstones: Tombstones,
+    pub firings: FiringNotes,
     /// How long the store remembers that a garbage-collected alert existed, and how often it has fired.
     retention: TimeDelta,
     texts: Interner,
@@ -67,6 +69,7 @@ impl Table {
             hashes: None,
             limiter: Limiter::new(config.per_alertname_limit),
             tombstones: Tombstones::within(config.memory_max),
+            firings: FiringNotes::default(),
             eviction_candidates: EvictionCandidates::default(),
             retention: delta(config.retention),
             texts: Interner::default(),
@@ -105,7 +108,7 @@ impl Table {
             return;
         };
 
-        match refresh(entry, &mut self.texts, posted, now, &mut outcome.missed_post) {
+        match refresh(entry, &mut self.texts, &mut self.firings, posted, now, &mut outcome.missed_post) {
             Change::Refreshed => outcome.refreshed += 1,
             change => {
                 reweigh(entry, &mut self.budget);
@@ -132,10 +135,13 @@ impl Table {
             return;
         }
 
+        let before = self.firings.absent(posted.fingerprint, &self.tombstones);
         let firing_number = self.tombstones.firing_number_for(posted.fingerprint, fires);
         let alert = accept(posted, firing_number, now, &mut self.texts);
+        let after = Times::of(&alert, Source::Sender);
         let entry = Arc::new(Entry::with_fingerprint(posted.fingerprint, alert));
 
+        self.firings.changed(&entry, before, after, Some(posted), now);
         self.add(&entry);
         outcome.changes.push((entry, Change::New));
     }
@@ -162,6 +168,9 @@ impl Table {
         if merged == *current && !is_vouched {
             return None;
         }
+
+        let before = Before::Stored { times: Times::of(&current, entry.source()), is_in_grace: entry.is_in_grace(now) };
+        self.firings.changed(entry, before, Times::of(&merged, source), None, now);
 
         if has_ended(entry, &current, now) {
             entry.note_end();
@@ -193,7 +202,10 @@ impl Table {
             alert.end_at(end);
         }
 
+        let after = Times::of(&alert, source);
         let entry = Arc::new(Entry::from_record(alert, source));
+        let before = self.firings.absent(entry.fingerprint(), &self.tombstones);
+        self.firings.changed(&entry, before, after, None, now);
         self.limiter.count(&entry);
         self.add(&entry);
         Some(entry)
@@ -292,6 +304,7 @@ impl Table {
         }
         self.limiter.forget(entry.name(), fingerprint);
         self.budget.remove(NameId::of(&entry), fingerprint, entry.weight());
+        self.firings.removed(&entry, &entry.lock(), now);
 
         if entry.resolved_at(now) {
             self.tombstones.insert(fingerprint, &entry.lock(), now + self.retention);
@@ -320,6 +333,7 @@ impl Table {
             self.entries.remove(&fingerprint);
             self.limiter.forget(entry.name(), fingerprint);
             self.tombstones.insert(fingerprint, &alert, now + self.retention);
+            self.firings.removed(&entry, &alert, now);
             *freed.entry(NameId::of(&entry)).or_default() += entry.weight();
             gone.push(fingerprint);
         }
@@ -389,7 +403,14 @@ fn reweigh(entry: &Entry, budget: &mut Budget) {
 /// Applies `posted` to an alert that is already stored, and returns the kind of change. If this post keeps the alert
 /// firing and the previous one went only to a peer, `missed` is set to the time of that previous post, unless it
 /// already holds a later time. The caller takes that as a sign of a load balancer.
-fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, missed: &mut Option<Time>) -> Change {
+fn refresh(
+    entry: &Entry,
+    texts: &mut Interner,
+    firings: &mut FiringNotes,
+    posted: &Posted<'_>,
+    now: Time,
+    missed: &mut Option<Time>,
+) -> Change {
     let mut alert = entry.lock();
     let source = entry.source();
     let was_away = source == Source::Disk || entry.is_in_grace(now);
@@ -408,6 +429,9 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         _ => {}
     }
 
+    let before = (effect != PostEffect::Refresh)
+        .then(|| Before::Stored { times: Times::of(&alert, source), is_in_grace: entry.is_in_grace(now) });
+
     if has_ended(entry, &alert, now) {
         entry.note_end();
     }
@@ -421,6 +445,9 @@ fn refresh(entry: &Entry, texts: &mut Interner, posted: &Posted<'_>, now: Time, 
         Change::Refreshed if was_event && !alert.explicit && !alert.is_event() => Change::Extended,
         change => change,
     };
+    if let Some(before) = before {
+        firings.changed(entry, before, Times::of(&alert, Source::Sender), Some(posted), now);
+    }
 
     if source == Source::Disk { confirmed(change) } else { change }
 }

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 
+use super::firing_notes::PastEnd;
 use crate::{
     alert::{
         Alert, Fingerprint, FingerprintMap,
@@ -49,6 +50,8 @@ struct Tombstone {
     until: Seconds,
     /// When a post resolved the garbage-collected alert. `None` if the alert expired instead.
     ended: Option<Time>,
+    /// When the alert's last firing ended or expired. 0 if only an end was posted.
+    fired_until: Seconds,
 }
 
 impl Tombstones {
@@ -65,7 +68,9 @@ impl Tombstones {
         // A script may backdate its end to before the firing was accepted.
         let ended = if alert.explicit { alert.ends_at.max(Some(alert.accepted_at)) } else { None };
         let until = Seconds::of(until);
-        self.by_alert.insert(fingerprint, Tombstone { firing_number: narrow(alert.firing_number), until, ended });
+        let fired_until = alert.ends_at.filter(|_| alert.has_fired()).map_or(Seconds(0), Seconds::of);
+        let tombstone = Tombstone { firing_number: narrow(alert.firing_number), until, ended, fired_until };
+        self.by_alert.insert(fingerprint, tombstone);
         self.order.push_back((until, fingerprint));
 
         while self.order.len() > self.count_max {
@@ -82,6 +87,12 @@ impl Tombstones {
             Some(tombstone) => tombstone.firing_number.into(),
             None => 1,
         }
+    }
+
+    pub(super) fn past_end(&self, fingerprint: Fingerprint) -> Option<PastEnd> {
+        let tombstone = self.by_alert.get(&fingerprint)?;
+        let at = Time::from_timestamp(tombstone.fired_until.0.into(), 0)?;
+        Some(PastEnd { at, is_explicit: tombstone.ended.is_some() })
     }
 
     /// Checks whether a peer's firing `alert` is outdated, because this node has already seen it resolved and has

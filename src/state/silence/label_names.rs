@@ -19,6 +19,18 @@ pub fn limits_label_names(name: &str, op: MatchOp, value: &str) -> bool {
     op == MatchOp::Regex && name == LABEL_NAMES && value.starts_with('|')
 }
 
+/// Puts the special matcher with this `value` into words. A name that it allows is spelled out as an exception, unless
+/// it is in `shown`, the label names of the silence's other matchers.
+#[must_use]
+pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> String {
+    let shown = Vec::from_iter(shown);
+    let is_exception = |name: &&str| !name.is_empty() && !shown.contains(&&*name.replace('\\', ""));
+    match Vec::from_iter(value.split('|').filter(is_exception)).join(", ").as_str() {
+        "" => "no further labels".to_owned(),
+        exceptions => format!("no further labels except {exceptions}"),
+    }
+}
+
 /// Whether a silence's `matcher` matches `labels`. Unlike [`Matcher::matches`], this supports the special
 /// [`LABEL_NAMES`] matcher, which restricts the label names that an alert may have.
 #[must_use]

@@ -54,7 +54,7 @@ use crate::{
 };
 
 pub use ended::END_KEPT_FOR;
-pub use label_names::{LABEL_NAMES, limits_label_names, matches};
+pub use label_names::{LABEL_NAMES, limits_label_names, matches, no_further_labels};
 pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update, mutes};
 pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};

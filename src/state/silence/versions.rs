@@ -7,10 +7,14 @@ use prost::Message as _;
 
 use super::{
     index::Index,
+    label_names::{limits_label_names, no_further_labels},
     model::{Act, RENEWALS_SPAN, Silence, Update},
     wire::{self, MeshSilence},
 };
-use crate::alert::{Labels, matcher::Matcher};
+use crate::{
+    alert::{Labels, matcher::Matcher},
+    base::text::cut_bytes,
+};
 
 /// The maximum lengths in bytes of the parts of a stored version, so that large silences cannot fill the decision log.
 const MATCHERS_BYTES_MAX: usize = 512;
@@ -97,13 +101,13 @@ impl Version {
     pub fn encode(silence: &Silence, act: Option<Act>) -> Vec<u8> {
         let matchers = matchers_text(silence);
         let is_cut = matchers.len() > MATCHERS_BYTES_MAX;
-        let update = |update: &Update| Box::new(Update { by: cut(&update.by, NAME_BYTES_MAX).into(), ..*update });
+        let update = |update: &Update| Box::new(Update { by: cut_bytes(&update.by, NAME_BYTES_MAX).into(), ..*update });
 
         let short = Silence {
             id: silence.id.clone(),
             matcher_sets: if is_cut { Arc::from([]) } else { Arc::clone(&silence.matcher_sets) },
-            created_by: cut(&silence.created_by, NAME_BYTES_MAX).into(),
-            comment: cut(&silence.comment, COMMENT_BYTES_MAX).into(),
+            created_by: cut_bytes(&silence.created_by, NAME_BYTES_MAX).into(),
+            comment: cut_bytes(&silence.comment, COMMENT_BYTES_MAX).into(),
             annotations: BTreeMap::new(),
             update: silence.last_update().map(update),
             preserved: None,
@@ -136,14 +140,27 @@ impl Version {
         self.cut_matchers.clone().unwrap_or_else(|| matchers_text(&self.silence))
     }
 
+    /// Like [`Self::matchers`], with the words "no further labels" for the matcher that means them.
+    #[must_use]
+    pub fn matchers_in_words(&self) -> String {
+        let word = |matcher: &Matcher, set: &[Matcher]| {
+            if limits_label_names(matcher.name(), matcher.op(), matcher.value()) {
+                no_further_labels(matcher.value(), set.iter().map(Matcher::name))
+            } else {
+                matcher.to_string()
+            }
+        };
+        self.cut_matchers.clone().unwrap_or_else(|| sets_text(&self.silence, word))
+    }
+
     #[must_use]
     pub fn author(&self) -> String {
-        cut(&self.silence.created_by, NAME_BYTES_MAX)
+        cut_bytes(&self.silence.created_by, NAME_BYTES_MAX)
     }
 
     #[must_use]
     pub fn comment(&self) -> String {
-        cut(&self.silence.comment, COMMENT_BYTES_MAX)
+        cut_bytes(&self.silence.comment, COMMENT_BYTES_MAX)
     }
 
     /// Returns the login that made this version, if there was one.
@@ -154,48 +171,45 @@ impl Version {
 }
 
 fn matchers_text(silence: &Silence) -> String {
-    let braced = |set: &[Matcher]| format!("{{{}}}", Vec::from_iter(set.iter().map(Matcher::to_string)).join(", "));
-    cut(&Vec::from_iter(silence.matcher_sets.iter().map(|set| braced(set))).join(" or "), MATCHERS_BYTES_MAX)
+    sets_text(silence, |matcher, _| matcher.to_string())
 }
 
-/// Cuts `text` so that a second cut changes nothing. A cut text is longer than `bytes_max`, by its ellipsis.
-fn cut(text: &str, bytes_max: usize) -> String {
-    if text.len() <= bytes_max {
-        return text.to_owned();
-    }
-    format!("{}…", &text[..text.ceil_char_boundary(bytes_max)])
+fn sets_text(silence: &Silence, word: impl Fn(&Matcher, &[Matcher]) -> String) -> String {
+    let braced = |set: &[Matcher]| format!("{{{}}}", Vec::from_iter(set.iter().map(|it| word(it, set))).join(", "));
+    cut_bytes(&Vec::from_iter(silence.matcher_sets.iter().map(|set| braced(set))).join(" or "), MATCHERS_BYTES_MAX)
 }
 
 /// Returns for each of `silences` whether it matches one of `alerts`. Each alert comes with a test of whether a silence
 /// counts for it at all.
 pub fn matching<'a, F: Fn(&Silence) -> bool>(
     silences: &[&Silence],
-    alerts: impl Iterator<Item = (&'a Labels, F)>,
+    alerts: &(impl Iterator<Item = (&'a Labels, F)> + Clone),
 ) -> Vec<bool> {
-    let mut index = Index::default();
-    for (slot, silence) in (1..).zip(silences) {
-        index.insert(slot, silence);
-    }
-
     let is_released = |matcher: &Matcher| matcher.op().is_regex() && !matcher.is_compiled();
-    let mut compiled: BTreeMap<usize, &Silence> = BTreeMap::new();
+    let (released, ready): (Vec<usize>, Vec<usize>) =
+        (0..silences.len()).partition(|at| silences[*at].matcher_sets.iter().flatten().any(is_released));
+
     let mut matched = vec![false; silences.len()];
-    for (labels, counts) in alerts {
-        index.candidates(labels, 0, |slot, sets| {
-            let at = usize::try_from(slot - 1).unwrap_or(usize::MAX);
-            let Some(silence) = silences.get(at).filter(|silence| !matched[at] && counts(silence)) else { return };
+    let mut try_out = |batch: &[usize]| {
+        let mut index = Index::default();
+        for (slot, at) in (1..).zip(batch) {
+            index.insert(slot, silences[*at]);
+        }
+        for (labels, counts) in alerts.clone() {
+            index.candidates(labels, 0, |slot, _| {
+                let Some(&at) = usize::try_from(slot - 1).ok().and_then(|slot| batch.get(slot)) else { return };
+                matched[at] = matched[at] || (counts(silences[at]) && silences[at].matches(labels));
+            });
+        }
+    };
 
-            if compiled.len() >= COMPILED_MAX {
-                std::mem::take(&mut compiled).into_values().for_each(Silence::release);
-            }
-            if sets.iter().flatten().any(is_released) {
-                compiled.insert(at, *silence);
-            }
-            matched[at] = silence.matches(labels);
-        });
+    try_out(&ready);
+    for batch in released.chunks(COMPILED_MAX) {
+        try_out(batch);
+        for at in batch {
+            silences[*at].release();
+        }
     }
-
-    compiled.into_values().for_each(Silence::release);
     matched
 }
 
@@ -269,6 +283,6 @@ mod tests {
 
         let labels = Labels::from_pairs([("host", "db")]);
         let alerts = std::iter::once((&labels, |_: &Silence| true));
-        assert_eq!(matching(&[&read.silence, &whole.silence, &silence("d.")], alerts), [false, true, true]);
+        assert_eq!(matching(&[&read.silence, &whole.silence, &silence("d.")], &alerts), [false, true, true]);
     }
 }

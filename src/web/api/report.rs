@@ -20,8 +20,8 @@ use crate::{
     history::{
         decision_log::{DownloadPermit, Query},
         merged::{
-            MergedHistory,
-            report::{Report, ReportOptions, Row},
+            Depth, MergedHistory,
+            report::{Report, ReportOptions, Row, idle_receivers},
         },
     },
 };
@@ -40,14 +40,17 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let has_heartbeats = wants_heartbeats(parameters)?;
 
     let download = handles.decisions.limiter().download_permit().await;
-    let mut history = MergedHistory::read(&handles.decisions, &query, now).await;
+    let mut history = MergedHistory::read(&handles.decisions, &query, Depth::Outcomes, now).await;
+    history.add_stored_silences(handles.silences.all());
+    let idle_receivers = idle_receivers(&history, &handles.config.load_full().config, &query);
     let heartbeats_left_out = if has_heartbeats { 0 } else { history.leave_out_heartbeats() };
     let report = Report::of(&history, since, &options, &handles.silences.all(), handles.silences.kept_from(now));
+    let report = report.with_untold(&history, &options);
     drop(history);
 
     let shadow =
         handles.shadow.as_ref().map(|log| log.compare(&query, &handles.config.load_full().config, &options, now));
-    let report = Report { heartbeats_left_out, shadow, ..report };
+    let report = Report { heartbeats_left_out, idle_receivers, shadow, ..report };
 
     if format == "csv" {
         return Ok(csv_file(&report, download));

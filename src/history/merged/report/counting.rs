@@ -17,7 +17,7 @@ use crate::{
     alert::{Fingerprint, FingerprintMap},
     base::clock::Time,
     history::{
-        decision_log::{Slot, Why},
+        decision_log::Slot,
         merged::{FLAPPING_FROM, Failure, MergedHistory, NeverDelivered, Notified},
     },
     state::silence::Silence,
@@ -224,18 +224,18 @@ impl<'a> Counter<'a> {
                 let is_own = |alert: &&Fingerprint| only.is_none_or(|(all, subject)| all.of(**alert) == subject);
                 let mut is_firing = only.is_none() && notified.is_firing;
                 for alert in notified.firing.iter().filter(is_own).filter(|alert| !notified.has_cut(**alert)) {
+                    is_firing = true;
                     let firing = self.history.alerts.get(alert).and_then(|timeline| timeline.firing_at(notified.at));
                     let Some(firing) = firing else { continue };
 
                     let first = tally.firings.entry((*alert, firing.start)).or_insert(notified.at);
                     *first = notified.at.min(*first);
-                    is_firing = true;
                 }
 
                 if is_firing {
                     tally.row.firing += 1;
                     tally.row.at_night += usize::from(is_night);
-                    tally.row.repeats += usize::from(notified.why == Why::RepeatIntervalElapsed);
+                    tally.row.repeats += usize::from(notified.is_repeat());
                 } else {
                     tally.row.resolved += 1;
                 }
@@ -257,8 +257,7 @@ impl<'a> Counter<'a> {
             row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
 
             let earlier = self.acknowledgements.partition_point(|each| each.starts_at < notified_at);
-            let is_last = timeline.firings.last() == Some(firing);
-            let end = firing.end.unwrap_or(if is_last { self.history.until } else { firing.last_seen });
+            let end = firing.until(self.history.until).min(self.history.until);
             let mut during = self.acknowledgements[earlier..].iter().take_while(|each| each.starts_at <= end);
             if let Some(first) = during.find(|each| each.matches(&timeline.labels)) {
                 waits.push((first.starts_at - notified_at).num_seconds());

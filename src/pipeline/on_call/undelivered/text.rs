@@ -1,24 +1,22 @@
-//! Writes and parses the texts of a `NotificationUndelivered` alert (an *alarm*). Pure.
+//! Writes the texts of a `NotificationUndelivered` alert (an *alarm*), which `alert::alarm_text` reads. Pure.
 //!
 //! The description has a line for each undelivered alert, which ends with that alert's fingerprint. So any node can
 //! read from the alarm which alerts it is about, even after a restart. The labels and the wording are therefore a
 //! stored format, of which `tests/stored/alarms-0c946763` has a recording.
 
+pub use crate::alert::alarm_text::{ALERT_LABEL, has_unlisted, is_mixed, listed};
 use crate::{
-    alert::{Alert, Fingerprint, Labels, label_set},
+    alert::{
+        Alert, Fingerprint, Labels,
+        alarm_text::{DESCRIPTION, LISTED_MAX, fingerprint_in, lines},
+        label_set,
+    },
     pipeline::{delivery::failed_first_attempts::FailedFirstAttempt, routing::watches::Watched},
 };
 
-/// The maximum number of undelivered alerts that the description of a `NotificationUndelivered` alert lists. Further
-/// ones are only counted.
-const LISTED_MAX: usize = 10;
 const NAME_CHARS_MAX: usize = 100;
 const LABELS_CHARS_MAX: usize = 600;
 const TEXT_CHARS_MAX: usize = 300;
-
-/// The label of `NotificationUndelivered` that holds the name of the undelivered alert.
-pub const ALERT_LABEL: &str = "alert";
-const DESCRIPTION: &str = "description";
 
 /// Returns the label `alert` of a `NotificationUndelivered` that reports `alerts`, which default templates show in the
 /// title. It is the first alert's name, followed by "and N more" if the names differ.
@@ -31,12 +29,6 @@ pub fn title(alerts: &[&FailedFirstAttempt]) -> String {
     } else {
         format!("{shown} and {} more", alerts.len() - 1)
     }
-}
-
-/// Whether the `title` of a `NotificationUndelivered` alert stands for alerts of several names, as in "A and 2 more". A
-/// single name may itself end in " more", but then the description in `annotations` begins with the whole title.
-pub fn is_mixed(title: &str, annotations: &Labels) -> bool {
-    title.ends_with(" more") && !lines(annotations).next().is_some_and(|line| line.starts_with(title))
 }
 
 pub fn annotations(watched: &Watched, alerts: &[&FailedFirstAttempt]) -> Labels {
@@ -70,25 +62,6 @@ fn one_line(text: &str, chars_max: usize) -> String {
         line.push('…');
     }
     line
-}
-
-fn lines(annotations: &Labels) -> impl Iterator<Item = &str> {
-    annotations.get(DESCRIPTION).unwrap_or_default().lines().take(LISTED_MAX + 1)
-}
-
-fn fingerprint_in(line: &str) -> Option<Fingerprint> {
-    let (_, digits) = line.strip_suffix(']')?.rsplit_once('[')?;
-    u64::from_str_radix(digits, 16).ok().map(Fingerprint)
-}
-
-pub fn listed(annotations: &Labels) -> impl Iterator<Item = Fingerprint> {
-    lines(annotations).filter_map(fingerprint_in)
-}
-
-/// Whether the description in the `annotations` of a `NotificationUndelivered` alert ends with a count of further
-/// undelivered alerts, which it does not list.
-pub fn has_unlisted(annotations: &Labels) -> bool {
-    lines(annotations).any(|line| fingerprint_in(line).is_none())
 }
 
 /// Returns the `annotations` of a `NotificationUndelivered` alert with `unlisted` as the count of further alerts; `None`

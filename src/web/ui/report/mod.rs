@@ -36,10 +36,10 @@ use crate::{
     base::clock::Time,
     go::text::format_api_time,
     history::{
-        decision_log::{Query, Why},
+        decision_log::Query,
         merged::{
-            FLAPPING_FROM, MergedHistory, Notified,
-            report::{Report, ReportOptions, Row},
+            Depth, FLAPPING_FROM, MergedHistory, Notified,
+            report::{Report, ReportOptions, Row, idle_receivers},
         },
         shadow::{Comparison, Difference, Tally},
     },
@@ -48,6 +48,7 @@ use crate::{
 };
 
 const SUBJECTS_MAX: usize = 20;
+const UNTOLD_MAX: usize = 10;
 const NOTIFICATIONS_MAX: usize = 50;
 /// The labels by which the table "What notified most" can count. A label is offered only if an alert has it.
 const BY: [&str; 8] = ["alertname", "team", "severity", "service", "cluster", "namespace", "job", "instance"];
@@ -137,12 +138,14 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
 
     let (mut history, last_failures) = history_with_last_failures(cx, &search).await;
     let all = silences.all();
+    history.add_stored_silences(all.clone());
+    let idle_receivers = idle_receivers(&history, cx.config, &search.query);
     let has_heartbeats = request.query.text("heartbeats") == Some("true");
     let leave_out = |history: &mut MergedHistory| if has_heartbeats { 0 } else { history.leave_out_heartbeats() };
     let left_out = leave_out(&mut history);
 
     let report_from = |from: Time, report_options: &ReportOptions| {
-        Report::of(&history, from, report_options, &all, silences.kept_from(now))
+        Report::of(&history, from, report_options, &all, silences.kept_from(now)).with_untold(&history, report_options)
     };
     let shift = |from: Time| {
         shift::text(
@@ -162,7 +165,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         };
     }
 
-    let mut report = report_from(search.since, &report_options);
+    let mut report = Report { idle_receivers, ..report_from(search.since, &report_options) };
     let shift = search.query.until.is_none().then(|| shift(search.since.max(now - SHIFT)));
     let chart = Chart::of(&history, &search, &request.time, &report_options);
 
@@ -265,6 +268,12 @@ fn name_of(difference: &Difference) -> String {
     shown_text(&alert_summary(&Labels::from_pairs(&difference.labels)))
 }
 
+fn idle(report: &Report) -> Html {
+    let more = report.idle_receivers.len().saturating_sub(ITEMS_MAX);
+    let names = report.idle_receivers.iter().take(ITEMS_MAX).map(|name| html::bdi(name));
+    html::join(names.chain((more > 0).then(|| html!("and {} more", number(more)))), ", ")
+}
+
 fn wait(row: &Row) -> String {
     row.seconds_to_acknowledge.map_or_else(|| "–".to_owned(), |seconds| span(TimeDelta::seconds(seconds)))
 }
@@ -272,7 +281,7 @@ fn wait(row: &Row) -> String {
 /// Returns the notification history that `search` selects, and the integrations whose last attempt in it failed. Those
 /// are checked against the unfiltered history, because an alert outside the filter may have reached the receiver since.
 async fn history_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (MergedHistory, Vec<LastFailure>) {
-    let history = search.history(cx).await;
+    let history = search.history(cx, Depth::Outcomes).await;
     let mut failures = LastFailure::all(cx.config, &history);
     let selects_alerts = !search.query.matchers.is_empty() || !search.query.words.is_empty();
     let since = failures.iter().map(|failure| failure.at).min().filter(|_| selects_alerts);
@@ -280,13 +289,15 @@ async fn history_with_last_failures(cx: &Context<'_>, search: &Search<'_>) -> (M
         return (history, failures);
     }
 
-    let of_all = history.replace(cx.decisions(), &Query { since, ..Query::default() }, cx.request.time.now).await;
+    let of_all = history
+        .replace(cx.decisions(), &Query { since, ..Query::default() }, Depth::Messages, cx.request.time.now)
+        .await;
     let still_failing = LastFailure::all(cx.config, &of_all);
     failures.retain(|failure| still_failing.iter().any(|other| other.receiver == failure.receiver));
 
     // Only one merged history can be in memory at a time.
     drop(of_all);
-    (search.history(cx).await, failures)
+    (search.history(cx, Depth::Outcomes).await, failures)
 }
 
 /// Replaces `history` with that of the preceding period of the same length. Returns `None` if the logs do not cover
@@ -299,7 +310,7 @@ async fn previous_period(cx: &Context<'_>, search: &Search<'_>, history: MergedH
     let since = search.since.checked_sub_signed(history.until - search.since)?;
     let query = Query { since: Some(since), until: Some(search.since), ..search.query.clone() };
     let now = history.until;
-    let before = history.replace(cx.decisions(), &query, now).await;
+    let before = history.replace(cx.decisions(), &query, Depth::Firings, now).await;
     (before.from == since).then_some(before)
 }
 
@@ -407,7 +418,7 @@ fn notification_rows(
         }
 
         let others = (firing.len() > 1).then(|| format!("and {} more", number(firing.len() - 1)));
-        let repeat = (sent.why == Why::RepeatIntervalElapsed).then(|| "repeat".to_owned());
+        let repeat = sent.is_repeat().then(|| "repeat".to_owned());
         let shortened = sent.is_shortened.then(|| "shortened text".to_owned());
         let before = cx.request.to(&format!("why/{alert}"));
         let is_old = timeline.firings.iter().filter(|firing| firing.start > sent.at).count() > FLAPPING_FROM;

@@ -72,6 +72,9 @@ pub fn text(
     let failures = failures.iter().filter(|failure| failure.at >= report.from);
     failing_receivers(&mut out, cx.snapshot, filter, failures, options);
     never_delivered(&mut out, report);
+    if report.untold.untold_count > 0 {
+        section(&mut out, &report.untold.title(), report.untold.lines(ALERT_LINES_MAX), usize::MAX);
+    }
     firing_alerts(&mut out, cx.snapshot, &alerts, options);
     coming_silences(&mut out, cx, filter, &alerts, options, silences);
     notifications(&mut out, report);

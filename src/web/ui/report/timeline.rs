@@ -6,7 +6,10 @@ use http::StatusCode;
 
 use super::{heartbeats_link, selection, views};
 use crate::{
-    history::merged::timeline::{Kind, Line, Timeline, TimelineOptions},
+    history::merged::{
+        MergedHistory,
+        timeline::{Kind, Line, Timeline, TimelineOptions},
+    },
     state::silence::Silences,
     web::{
         api::Answer,
@@ -38,6 +41,7 @@ struct TimelinePage<'r> {
     export: String,
     /// The URL of the events that did not fit on the page.
     earlier: Option<String>,
+    timeline: &'r Timeline,
     /// The rows of each day, under its date.
     days: Vec<(String, Vec<Row>)>,
 }
@@ -61,7 +65,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let timeline = if search.errors.is_empty() {
         Timeline::read(cx.decisions(), silences, &search.query, &options, time.now).await
     } else {
-        Timeline::of(search.history(cx).await, time.now, time.now, &options)
+        Timeline::of(MergedHistory::empty(time.now), time.now, &options)
     };
 
     let of_days = timeline.events.chunk_by(|a, b| time.local(a.at).date() == time.local(b.at).date());
@@ -82,6 +86,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         heartbeats: heartbeats_link(&search, has_heartbeats, timeline.heartbeats_left_out, "Show"),
         export: export.with("heartbeats", &has_heartbeats.to_string()).build(),
         earlier: earlier.map(|until| search.between("timeline", search.since, until).build()),
+        timeline: &timeline,
         days: of_days.filter_map(day).collect(),
         search,
     };

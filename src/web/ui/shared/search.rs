@@ -8,7 +8,7 @@ use crate::{
     base::clock::Time,
     history::{
         decision_log::{Pattern, Query},
-        merged::{Gap, MergedHistory},
+        merged::{Depth, Gap, MergedHistory},
     },
     web::ui::{address::UrlBuilder, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
 };
@@ -84,14 +84,14 @@ impl<'r> Search<'r> {
     }
 
     /// Reads the history that this search selects. The result is empty if the request has errors.
-    pub async fn history(&self, cx: &Context<'_>) -> MergedHistory {
+    pub async fn history(&self, cx: &Context<'_>, depth: Depth) -> MergedHistory {
         let now = self.request.time.now;
         if self.errors.is_empty() {
-            let mut history = MergedHistory::read(cx.decisions(), &self.query, now).await;
+            let mut history = MergedHistory::read(cx.decisions(), &self.query, depth, now).await;
             name_missing_nodes(cx, &mut history);
             history
         } else {
-            MergedHistory { from: now, until: now, ..MergedHistory::default() }
+            MergedHistory::empty(now)
         }
     }
 
@@ -137,7 +137,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
 /// Replaces node names with their display names in the list of nodes whose logs are missing from `history`.
 pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
     for gap in &mut history.gaps {
-        if let Gap::Node(name, _) = gap {
+        if let Gap::Node(name, _) | Gap::Break(name, _) = gap {
             *name = node_text(&cx.cluster(), name).into();
         }
     }
@@ -146,6 +146,6 @@ pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
 /// Returns a sentence for each way in which `history` is incomplete, such as a node that did not answer. Logs that
 /// begin after the start of the period are not mentioned, because the page's heading already gives their start.
 pub fn gaps(time: &LocalTime, history: &MergedHistory) -> Vec<String> {
-    let from = time.short(history.from);
-    history.gaps.iter().filter(|gap| **gap != Gap::Short).map(|gap| gap.text(from.text())).collect()
+    let text = |gap: &Gap| gap.text(history.from, |at| time.short(at).text().to_owned());
+    history.gaps.iter().filter(|gap| **gap != Gap::Short).map(text).collect()
 }

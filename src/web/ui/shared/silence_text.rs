@@ -1,9 +1,8 @@
 //! Short descriptions of a silence and of its matchers.
 
-use super::filter::quoted;
 use crate::{
     alert::matcher::Matcher,
-    state::silence::{Silence, limits_label_names},
+    state::silence::{self, Silence, limits_label_names},
     web::ui::html::{Html, Shown, cut, html, matcher},
 };
 
@@ -39,12 +38,7 @@ pub fn matchers(silence: &Silence) -> Vec<Html> {
     .collect()
 }
 
-/// Renders the special matcher that restricts which label names an alert may have, as the words "no further labels".
-/// `value` is the matcher's regex of allowed names. An allowed name is spelled out as an exception unless it is in
-/// `shown`, the label names of the silence's other matchers.
+/// Renders the special matcher that restricts which label names an alert may have. See [`silence::no_further_labels`].
 pub fn no_further_labels<'a>(value: &str, shown: impl Iterator<Item = &'a str>) -> Html {
-    let rest = shown.fold(format!("{value}|"), |rest, name| rest.replace(&format!("|{}|", quoted(name)), "|"));
-    let rest = rest.trim_matches('|').replace('|', ", ");
-    let except = if rest.is_empty() { "" } else { " except " };
-    html!("<span class=\"l\"><i>no further labels{}{}</i></span>", except, Shown(&rest))
+    html!("<span class=\"l\"><i>{}</i></span>", Shown(&silence::no_further_labels(value, shown)))
 }

@@ -28,7 +28,7 @@ use crate::{
     config::{Loaded, server_flags::ShownFlag},
     history::{
         decision_log::{Query, RECENT, Reader},
-        merged::MergedHistory,
+        merged::{Depth, MergedHistory},
     },
     integrations::Degradation,
     pipeline::{
@@ -93,7 +93,8 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
 
     let now = request.time.now;
     let mut history =
-        MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, now).await;
+        MergedHistory::read(decisions, &Query { since: Some(now - RECENT), ..Query::default() }, Depth::Messages, now)
+            .await;
     name_missing_nodes(cx, &mut history);
     let gaps = gaps(&request.time, &history);
     let (defaults, flags): (Vec<ShownFlag>, Vec<ShownFlag>) =

@@ -166,3 +166,20 @@ async fn the_hand_over_names_an_alert_of_an_unknown_severity_beside_many_warning
 
     assert!(browser.page("/report").await.contains("- ShopErrors (pageteam), since"));
 }
+
+#[tokio::test]
+async fn a_child_route_that_drops_is_named_only_for_the_alerts_that_it_takes() {
+    let config = "
+route: {receiver: chat, routes: [{matchers: ['team=~web'], receiver: web, routes: [{matchers: [env!=prod], receiver: drop}]}]}
+receivers:
+  - {name: chat, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: web, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: drop}";
+    let alerts = ["A env=production team=web", "B team=db"];
+    let browser = site(config, &alerts).await;
+
+    let [dropped, other] =
+        [answer(&browser, alerts[0]).await.to_string(), answer(&browser, alerts[1]).await.to_string()];
+    assert!(dropped.contains("Not to web: its child route env!=prod takes the alert."), "{dropped}");
+    assert!(!other.contains("Not to drop"), "{other}");
+}

@@ -16,8 +16,7 @@ use crate::{
     },
 };
 
-/// The maximum number of different `startsAt` values for which one alert's recorded flushes and attempts are kept; the
-/// oldest are dropped. One firing can have several, because each Prometheus of an HA pair sends its own.
+/// The maximum number of firings for which one alert's recorded flushes and attempts are kept; the oldest are dropped.
 const STARTS_MAX: usize = 2_000;
 /// The maximum number of log records about requests to receivers that are kept for one alert; the oldest are dropped.
 const REQUESTS_MAX: usize = 2_000;
@@ -85,8 +84,9 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Records what `decision` says about `alert`, which is one of its alerts. Decisions may be added in any order.
-    pub fn add(&mut self, decision: &Decision, alert: &Alert) {
+    /// Records what `decision` says about `alert`, which is one of its alerts and began to fire at `start`. Decisions
+    /// may be added in any order.
+    pub fn add(&mut self, decision: &Decision, alert: &Alert, start: Time) {
         let check = Check {
             at: decision.at,
             receiver: Arc::clone(&decision.receiver),
@@ -95,7 +95,7 @@ impl Checks {
             found: Found::of(decision, alert),
         };
 
-        let known = self.by_start.entry(alert.starts_at.unwrap_or(decision.at)).or_default();
+        let known = self.by_start.entry(start).or_default();
         match known.iter_mut().find(|known| known.is_like(&check)) {
             Some(known) if check.says_more_than(known) => *known = check,
             Some(_) => {}
@@ -291,8 +291,8 @@ mod tests {
             muted: None,
         };
         let mut checks = Checks::default();
-        checks.add(&waited, &alert);
-        checks.add(&sent, &alert);
+        checks.add(&waited, &alert, Time::UNIX_EPOCH);
+        checks.add(&sent, &alert, Time::UNIX_EPOCH);
         !checks.unanswered(Time::UNIX_EPOCH).is_empty()
     }
 

@@ -95,19 +95,21 @@ impl Explanation<'_> {
 
     fn resolved_since(&self) -> Option<Html> {
         let time = &self.request.time;
-        let recorded = self.last_firing().or(self.record.timeline.bare_ends.first()).and_then(|last| last.end);
+        let recorded = self.last_firing().and_then(|last| last.end);
 
         Some(match &self.alert {
             Some(alert) => {
-                let end = if self.is_bare_end() { recorded } else { alert.ends_at };
+                let end = recorded.or(alert.ends_at);
                 html!("Resolved since {}.", time.clock(end.unwrap_or(alert.updated_at)))
             }
+            None if self.last_firing().is_none() => html!("Resolved; only the decision log still has it."),
             None => html!("Resolved since {}; only the decision log still has it.", time.clock(recorded?)),
         })
     }
 
     fn has_reached_all(&self) -> bool {
-        let is_whole = self.history.gaps.iter().all(|gap| *gap == Gap::Short);
+        let is_whole =
+            !self.history.gaps.iter().any(|gap| matches!(gap, Gap::Node(..) | Gap::TooLarge | Gap::Unlisted));
         is_whole && self.last_outcomes().next().is_some() && self.last_outcomes().all(|outcome| outcome.result.is_ok())
     }
 
@@ -123,7 +125,9 @@ impl Explanation<'_> {
         let mut receivers = self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver));
         let text = if self.last_firing().is_none() {
             html!("No firing is recorded, only its end.")
-        } else if self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()) {
+        } else if self.last_firing().is_some_and(|firing| firing.reaches_nobody)
+            || (self.had_this_config() && receivers.all(|receiver| receiver.integrations.is_empty()))
+        {
             html!("Its route ends at a receiver that notifies nobody.")
         } else if self.last_checks().is_empty() {
             html!("No notification is recorded, and neither is the route that it took at that time.")
@@ -158,15 +162,17 @@ impl Explanation<'_> {
     /// For each integration: whether the last delivery of the last firing failed, and a tag that says what happened.
     fn last_deliveries(&self) -> BTreeMap<Html, (bool, Html)> {
         let mut last = BTreeMap::new();
-        for event in self.history.events(self.fingerprint, &[]) {
+        for event in self.history.events_of(self.fingerprint, &[]) {
             let (target, at, has_failed, words) = match event.what {
-                What::Notified(sent, ..) if !sent.cut.is_empty() => {
-                    (&sent.target, sent.at, true, "cut from the message")
-                }
-                What::Notified(sent, status, _) => {
-                    (&sent.target, sent.at, false, decision_text::notified(self.cx, status))
-                }
-                What::Failed(failure) => {
+                What::Notified(sent) if !sent.cut.is_empty() => (&sent.target, sent.at, true, "cut from the message"),
+                What::Notified(sent) => (
+                    &sent.target,
+                    sent.at,
+                    false,
+                    decision_text::notified(self.cx, story::status(sent, self.fingerprint)),
+                ),
+                What::Fallback(sent) => (&sent.target, sent.at, false, "told as the fallback"),
+                What::Failed(failure, _) if failure.delivered_at.is_none() => {
                     let Some(words) = story::loss(self.cx.config, failure, self.fingerprint) else { continue };
                     (&failure.target, failure.last, true, words)
                 }

@@ -53,7 +53,7 @@ use crate::{
     go::text::{format_api_time, parse_time},
     history::{
         decision_log::{Cursor, HistoryPermit, Query, Reader},
-        merged::MergedHistory,
+        merged::{Depth, MergedHistory},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -121,7 +121,7 @@ pub async fn page(
 
     let alert = alerts.get(fingerprint).map(|entry| entry.alert());
     let log_query = decisions_query(cx, fingerprint, alert.as_ref());
-    let whole = Query { cursor: None, silences: true, ..log_query.clone() };
+    let whole = Query { cursor: None, ..log_query.clone() };
     let permit = decisions.limiter().history_permit().await;
     let (found, (mut history, checks)) =
         tokio::join!(decisions.everywhere(&log_query), read_history(decisions, permit, &whole, time.now));
@@ -152,7 +152,6 @@ pub async fn page(
         timeline,
         checks: &checks,
         routes: &routes,
-        accepted_at: alert.as_ref().map(|alert| alert.accepted_at),
         under_way: if shown.is_none() { under_way(dispatcher, fingerprint, time.now) } else { Vec::new() },
     };
     let outcomes = record.outcomes();
@@ -219,9 +218,9 @@ fn unknown_alert(cx: &Context<'_>, alerts: &Alerts, history: &MergedHistory) -> 
 /// attempt found about it. `query` must name that alert's fingerprint.
 async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, now: Time) -> (MergedHistory, Checks) {
     let mut checks = Checks::default();
-    let history = MergedHistory::read_with(decisions, permit, query, now, |decision| {
+    let history = MergedHistory::read_with(decisions, permit, query, Depth::Outcomes, now, |decision, collector| {
         if let Some(alert) = decision.alerts.iter().find(|alert| Some(alert.fingerprint) == query.fingerprint) {
-            checks.add(decision, alert);
+            checks.add(decision, alert, collector.start_of(decision, alert));
         }
     })
     .await;

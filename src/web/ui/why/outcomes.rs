@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use chrono::{SubsecRound as _, TimeDelta};
+use chrono::TimeDelta;
 
 use super::{
     checks::{Check, Checks, Found},
@@ -16,7 +16,7 @@ use crate::{
     base::clock::{Time, delta},
     config::{Config, Route},
     history::{
-        decision_log::Slot,
+        decision_log::{Answered, Slot},
         merged::{AlertTimeline, Firing, Gap, MergedHistory, Notified, Target},
     },
     web::ui::{
@@ -69,45 +69,24 @@ impl Addressee {
     }
 }
 
-/// Adds the current firing of `alert` to `history`, or updates its end, because no flush may have recorded it yet.
-/// `is_over` says whether the alert has stopped firing.
+/// Adds `alert` to `history` if no log has a firing of it, as when they are switched off. `is_over` says whether the alert
+/// has stopped firing.
 pub fn add_present(history: &mut MergedHistory, alert: &Alert, is_over: bool) {
-    let timeline = history.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline {
-        labels: alert.labels.clone(),
-        firings: Vec::new(),
-        bare_ends: Vec::new(),
-        mutes: Vec::new(),
-        receivers: Vec::new(),
-    });
-
-    let start = alert.shown_start();
-    let end = if is_over { alert.ends_at } else { None };
-    let present = Firing { start, end, last_seen: start, is_exact: true };
-    if present.is_bare_end() {
-        return add_bare_end(timeline, alert, present);
-    }
-
-    match timeline.firings.last_mut() {
-        Some(last) if start.timestamp() == last.start.timestamp() || start < last.end.unwrap_or(last.last_seen) => {
-            last.end = end
-        }
-        _ => timeline.firings.push(present),
-    }
-}
-
-/// Adds `bare`, the present end of `alert`, which has no start before it. It ends the last firing if that is open.
-fn add_bare_end(timeline: &mut AlertTimeline, alert: &Alert, bare: Firing) {
-    timeline.bare_ends.push(bare);
-
-    // If the alert fired and was resolved twice between two flushes, only its arrival is left of that firing.
-    let arrival = alert.accepted_at.trunc_subsecs(0);
-    let is_recorded = timeline.firings.last().is_some_and(|last| last.end.unwrap_or(last.last_seen) >= arrival);
-    if alert.has_fired() && !is_recorded && alert.accepted_at < bare.start {
-        let first_end = timeline.bare_ends.iter().map(|end| end.start).find(|end| *end >= arrival);
-        let end = first_end.map(|end| end.max(alert.accepted_at));
-        timeline.firings.push(Firing { start: alert.accepted_at, end, ..bare });
-    } else if let Some(last) = timeline.firings.last_mut() {
-        last.end = last.end.or(Some(bare.start.max(last.start)));
+    // A log tells an end with its own start from two ends without one, which a merge makes look alike.
+    let is_log_off = history.gaps.iter().any(|gap| matches!(gap, Gap::Node(_, Answered::Off)));
+    let has_fired = alert.has_fired() || (is_log_off && Some(alert.starts_at) < alert.ends_at);
+    let timeline = history.alerts.entry(alert.fingerprint()).or_insert_with(|| AlertTimeline::of(alert.labels.clone()));
+    if timeline.firings.is_empty() && has_fired {
+        timeline.firings.push(Firing {
+            start: alert.shown_start().min(alert.accepted_at),
+            end: alert.ends_at.filter(|_| is_over),
+            learned: alert.accepted_at,
+            last_seen: alert.updated_at,
+            is_running: !is_over,
+            is_exact: true,
+            is_recorded: false,
+            reaches_nobody: false,
+        });
     }
 }
 
@@ -119,8 +98,6 @@ pub struct Record<'a> {
     pub checks: &'a Checks,
     /// The routes that the alert matches under the current configuration.
     pub routes: &'a [Arc<Route>],
-    /// When this node accepted the alert's last firing. `None` if the store no longer has the alert.
-    pub accepted_at: Option<Time>,
     /// The unfinished deliveries of the alert's groups, each with the time since which it has been outstanding. They
     /// are needed because the decision log records a delivery only once an attempt has ended.
     pub under_way: Vec<(Addressee, Time)>,
@@ -151,7 +128,7 @@ impl Record<'_> {
 
     /// Whether this node's current configuration was in force during all of `firing`.
     pub fn had_this_config(&self, firing: &Firing) -> bool {
-        self.cx.loaded_at() <= self.arrival(firing)
+        self.cx.loaded_at() <= firing.learned
     }
 
     /// Returns the notifications that included `firing` as firing, oldest first.
@@ -162,19 +139,6 @@ impl Record<'_> {
         let until = all.partition_point(|sent| start_of(sent) <= Some(firing.start));
 
         all.iter().take(until).skip(from).filter(|sent| !sent.firing.is_empty())
-    }
-
-    /// Returns when `firing` reached this node, or its start if that is unknown. The two differ if a sender backdates
-    /// the start, and the decision log has only the start.
-    fn arrival(&self, firing: &Firing) -> Time {
-        let is_last = self.timeline.firings.last() == Some(firing);
-        let first_check = self.checks.of(self.timeline, firing).first().map(|check| check.at);
-        let latest = first_check.into_iter().chain(firing.end).min();
-
-        match self.accepted_at {
-            Some(at) if is_last && latest.is_none_or(|latest| at <= latest) => at.max(firing.start),
-            _ => firing.start,
-        }
     }
 
     fn addressees(&self, firing: &Firing, checks: &[&Check]) -> BTreeSet<Addressee> {
@@ -332,10 +296,9 @@ impl Record<'_> {
         let (wait, interval) = timers.next()?;
         let were_in_force = self.had_this_config(firing) && timers.all(|other| other == (wait, interval));
 
-        let arrival = self.arrival(firing);
-        let is_whole = self.history.from <= arrival && self.history.gaps.iter().all(|gap| *gap == Gap::Short);
-        // The decision log has whole seconds.
-        let is_short = end - arrival <= wait.max(interval) + TimeDelta::seconds(1);
+        let is_whole = self.history.from <= firing.learned && self.history.has_all_of(firing);
+        // A timer may be a little late.
+        let is_short = end - firing.learned <= wait.max(interval) + TimeDelta::seconds(1);
 
         (were_in_force && is_whole && is_short).then_some((wait, interval))
     }

@@ -90,7 +90,17 @@ impl Explanation<'_> {
 
     fn routed(&self, labels: &Labels, paths: &[Vec<Arc<Route>>]) -> Step {
         let mut texts: Vec<Html> = paths.iter().take(GROUPS_MAX).map(|path| path_text(path)).collect();
-        texts.extend(self.dispatcher.mismatches_of(labels, MISMATCHES_MAX).iter().map(mismatch_text));
+        let config = self.cx.config;
+        let has_integrations = config.receivers.iter().any(|it| !it.integrations.is_empty());
+        let notifies = |receiver: &str| {
+            !has_integrations || config.receiver(receiver).is_some_and(|it| !it.integrations.is_empty())
+        };
+        if !paths.iter().filter_map(|path| path.last()).any(|route| notifies(&route.receiver)) {
+            texts.extend(paths.iter().take(GROUPS_MAX).filter_map(|path| dropped_by_child(path, notifies)));
+        }
+        // Nobody has meant an alert for a receiver that drops it.
+        let mismatches = self.dispatcher.mismatches_of(labels, MISMATCHES_MAX);
+        texts.extend(mismatches.iter().filter(|mismatch| notifies(&mismatch.receiver)).map(mismatch_text));
 
         let is_certain = self.shown.is_some() || self.last_firing().is_none() || self.had_this_config();
         if !is_certain {
@@ -282,6 +292,12 @@ fn path_text(path: &[Arc<Route>]) -> Html {
 fn capital(word: &str) -> String {
     let mut chars = word.chars();
     chars.next().map(|first| first.to_uppercase().collect::<String>() + chars.as_str()).unwrap_or_default()
+}
+
+/// Names the last receiver on `path` that `notifies`, and its child route that takes the alert away from it.
+fn dropped_by_child(path: &[Arc<Route>], notifies: impl Fn(&str) -> bool) -> Option<Html> {
+    let step = path.windows(2).rfind(|step| notifies(&step[0].receiver))?;
+    Some(html!("Not to {}: its child route {} takes the alert.", bdi(&step[0].receiver), route_name(&step[1])))
 }
 
 fn mismatch_text(mismatch: &Mismatch) -> Html {

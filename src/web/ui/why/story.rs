@@ -1,6 +1,6 @@
 //! The history of one alert: a line of text for each event, and a timeline of its last 24 hours.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use chrono::TimeDelta;
 
@@ -14,9 +14,11 @@ use crate::{
     config::Config,
     history::{
         decision_log::{RECENT, Status, Why},
-        merged::{AlertTimeline, Change, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Target, What},
+        merged::{
+            AlertTimeline, Event, FLAPPING_FROM, Failure, Firing, MergedHistory, Notified, Step, Target, Turn, What,
+            timeline::changes,
+        },
     },
-    state::silence::{Act, Silence},
     web::ui::{
         context::Context,
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
@@ -52,13 +54,18 @@ pub fn lines(
     // Matching an expired silence means compiling it, so skip those that ended before the alert's history begins.
     let starts = timeline.firings.iter().map(|firing| firing.start).chain(timeline.mutes.iter().map(|mute| mute.from));
     let since = starts.min().unwrap_or(history.until);
-    let latest = history.silences.latest().map(|version| &version.silence);
-    let matching = latest.filter(|silence| silence.ends_at >= since && silence.matches_once(&timeline.labels));
-    let silences: Vec<Arc<Silence>> = matching.cloned().collect();
+    let latest = history.silences.latest();
+    let silences =
+        Vec::from_iter(latest.filter(|it| it.silence.ends_at >= since && it.silence.matches_once(&timeline.labels)));
 
-    let mut events = history.events(alert, &silences);
+    let mut events = history.events_of(alert, &silences);
     events.retain(|event| {
-        event.at <= history.until && receiver.zip(receiver_of(event)).is_none_or(|(wanted, its)| wanted == its)
+        // The delivery tells of the attempts with the last error.
+        let is_retried =
+            matches!(event.what, What::Failed(all, part) if all.delivered_at.is_some() && part.error == all.error);
+        event.at <= history.until
+            && !is_retried
+            && receiver.zip(event.receiver()).is_none_or(|(wanted, its)| wanted == its)
     });
 
     let is_cluster = cx.node_names().len() > 1;
@@ -66,7 +73,7 @@ pub fn lines(
     for event in events.iter().rev() {
         let is_close = |index: &usize| folded[*index].iter().all(|other| other.at - event.at < ONE_FLUSH);
         let mut close = (0..folded.len()).rev().take_while(is_close);
-        let same = close.find(|index| folded[*index].iter().all(|other| is_one(event, other)));
+        let same = close.find(|index| folded[*index].iter().all(|other| is_one(event, other, history, alert)));
 
         match same {
             Some(index) => folded[index].push(event),
@@ -83,14 +90,16 @@ pub fn lines(
     (folded.iter().map(|same| line(cx, history, alert, timeline, same, outcomes, is_cluster)).collect(), None)
 }
 
-fn receiver_of<'a>(event: &Event<'a>) -> Option<&'a str> {
-    match event.what {
-        What::Notified(notified, ..) => Some(&notified.target.receiver),
-        What::Failed(failure) => Some(&failure.target.receiver),
-        What::NeverDelivered(lost) => Some(&lost.target.receiver),
-        What::Muted(mute) => Some(&mute.receiver),
-        _ => None,
-    }
+/// Returns the status that `alert` had in the message `sent`.
+pub fn status(sent: &Notified, alert: Fingerprint) -> Status {
+    if sent.firing.contains(&alert) { Status::Firing } else { Status::Resolved }
+}
+
+/// Returns the failed attempts to send `alert` that the message `sent` has made up for.
+fn retried<'h>(history: &'h MergedHistory, sent: &Notified, alert: Fingerprint) -> Option<&'h Failure> {
+    let is_it =
+        |it: &&Failure| it.delivered_at == Some(sent.at) && it.target == sent.target && it.alerts.contains(&alert);
+    history.failures.iter().find(is_it)
 }
 
 /// Returns a phrase that says which news of `alert` the receiver missed because the delivery `failure` failed: that it
@@ -107,16 +116,17 @@ pub fn loss(config: &Config, failure: &Failure, alert: Fingerprint) -> Option<&'
 }
 
 /// Whether two events that are close in time are shown as one line.
-fn is_one(a: &Event<'_>, b: &Event<'_>) -> bool {
+fn is_one(a: &Event<'_>, b: &Event<'_>, history: &MergedHistory, alert: Fingerprint) -> bool {
     match (&a.what, &b.what) {
-        (What::Notified(a, status, None), What::Notified(b, other, None)) => {
-            (&a.target.receiver, status, &a.degradation, &a.node)
-                == (&b.target.receiver, other, &b.degradation, &b.node)
+        (What::Notified(a), What::Notified(b)) => {
+            (&a.target.receiver, status(a, alert), &a.degradation, &a.node)
+                == (&b.target.receiver, status(b, alert), &b.degradation, &b.node)
                 && a.cut == b.cut
                 && a.is_shortened == b.is_shortened
                 && a.target.integration != b.target.integration
+                && retried(history, a, alert).or(retried(history, b, alert)).is_none()
         }
-        (What::Muted(a), What::Muted(b)) => a.by == b.by,
+        (What::Muted(_, a), What::Muted(_, b)) => a.by == b.by && a.receiver != b.receiver,
         _ => false,
     }
 }
@@ -125,12 +135,45 @@ pub fn target(cx: &Context<'_>, target: &Target) -> Html {
     decision_text::addressed(cx.config, &target.receiver, Some(&target.integration))
 }
 
-fn error(failure: &Failure) -> Html {
-    Html::of(Shown(&cut(&plain_error(&failure.error), 200)))
+fn error(text: &str) -> Html {
+    Html::of(Shown(&cut(&plain_error(text), 200)))
 }
 
-fn attempts(failure: &Failure) -> Html {
-    Html::of(count(usize::try_from(failure.attempts).unwrap_or(usize::MAX), "failed attempt", "failed attempts"))
+fn attempts(number: u64) -> Html {
+    Html::of(count(usize::try_from(number).unwrap_or(usize::MAX), "failed attempt", "failed attempts"))
+}
+
+/// Returns the icon and the text of something that happened to a silence, and adds its details to `small`.
+fn silence_line(cx: &Context<'_>, step: &Step<'_>, small: &mut Vec<Html>) -> (Icon, Html) {
+    let time = &cx.request.time;
+    let by = &*step.version.silence;
+    let silence = version(cx, by);
+    let user = step.login().map(|login| html!(" by {}", bdi(login)));
+    if user.is_none() && step.turn.is_by_hand() {
+        small.push(html!("by whom is not known"));
+    }
+
+    let ended = |what: &str| (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, silence));
+    match step.turn {
+        Turn::Made | Turn::Acknowledged | Turn::Began => {
+            let other_login = by.last_update().filter(|update| update.by != by.created_by);
+            small.extend(other_login.map(|update| html!("{} by {}", update.act.as_str(), bdi(&update.by))));
+            match by.acknowledgement() {
+                Some(_) => (Icon("acknowledged", "suppressed"), html!("<b>Acknowledged</b>: {}", silence)),
+                None => (Icon("silenced", "suppressed"), html!("<b>Silenced</b> by {}", silence)),
+            }
+        }
+        Turn::Edited | Turn::Extended => {
+            small.extend((step.count > 1).then(|| html!("{} times", step.count)));
+            small.push(html!("until {}", time.short(step.ends_at)));
+            small.extend(changes(step, time.zone).iter().map(|change| Html::of(Shown(change))));
+            (Icon("silenced", "suppressed"), html!("<b>Silence {}</b>{}: {}", step.turn.as_str(), user, silence))
+        }
+        Turn::TakenOver => ended("Taken over"),
+        Turn::HandedBack => ended("Handed back"),
+        Turn::RanOut if by.acknowledgement().is_some() => ended("Acknowledgement ended"),
+        Turn::Ended | Turn::RanOut => ended("Silence ended"),
+    }
 }
 
 fn line(
@@ -144,82 +187,50 @@ fn line(
 ) -> Line {
     let time = &cx.request.time;
     let event = same[0];
-    let mut last = None;
     let mut small = Vec::new();
 
     let (icon, text) = match event.what {
-        What::Fired(firing) => {
+        What::Fired(_, firing) | What::AlreadyFiring(_, firing) => {
             small.extend(reasons(cx, outcomes, firing));
             (Icon("bell", "crit"), if firing.is_exact { html!("<b>Fired</b>") } else { html!("<b>Seen firing</b>") })
         }
-        What::Resolved(firing) => {
+        What::Resolved(_, firing) => {
             (Icon("ok", "good"), html!("<b>Resolved</b> after {}", length(event.at - firing.start)))
         }
-        What::Silenced(latest) => {
-            let by = history.silences.at(latest.id.as_str(), event.at).map_or(latest, |past| &*past.silence);
-            let other_login = by.last_update().filter(|update| update.by != by.created_by);
-            small.extend(other_login.map(|update| html!("{} by {}", update.act.as_str(), bdi(&update.by))));
-            match by.acknowledgement() {
-                Some(_) => (Icon("acknowledged", "suppressed"), html!("<b>Acknowledged</b>: {}", version(cx, by))),
-                None => (Icon("silenced", "suppressed"), html!("<b>Silenced</b> by {}", version(cx, by))),
-            }
-        }
-        What::SilenceChanged(Change { act, recorded, ends_at }) => {
-            let user = recorded.version.login().map(|login| html!(" by {}", bdi(login)));
-            last = Some(recorded.last);
-            if recorded.count > 1 {
-                small.push(html!("{} times", recorded.count));
-            }
-            small.push(html!("until {}", time.short(ends_at)));
-
-            let silence = version(cx, &recorded.version.silence);
-            (Icon("silenced", "suppressed"), html!("<b>Silence {}</b>{}: {}", act.as_str(), user, silence))
-        }
-        What::SilenceEnded(by) => {
-            let user = by
-                .last_update()
-                .filter(|update| update.act == Act::Ended)
-                .map(|update| html!(" by <bdi>{}</bdi>", Shown(&update.by)));
-            let is_by_hand = by.ends_at <= by.updated_at;
-            let what = match by.acknowledgement() {
-                Some(_) if is_by_hand && history.was_taken_over(by) => "Taken over",
-                Some(_) if is_by_hand => "Handed back",
-                Some(_) => "Acknowledgement ended",
-                None => "Silence ended",
-            };
-            (Icon("bell", "warn"), html!("<b>{}</b>{}: {}", what, user, version(cx, by)))
-        }
-        What::Muted(mute) => {
+        What::Silence(ref step) => silence_line(cx, step, &mut small),
+        What::Muted(_, mute) => {
             let (icon, by) = muted_by(cx, history, &timeline.labels, &mute.by, mute.from);
-            let receivers = same.iter().rev().filter_map(|event| receiver_of(event)).map(bdi);
-            last = Some(mute.last);
+            let receivers = same.iter().rev().filter_map(|event| event.receiver()).map(bdi);
             (Icon(icon, "suppressed"), html!("Not sent to {}{}", listing(receivers), by))
         }
-        What::Failed(failure) => {
-            last = Some(failure.last);
-            small.push(attempts(failure));
+        What::Failed(failure, part) => {
+            small.push(attempts(part.count));
             let words =
                 if failure.delivered_before.contains(&alert) { "Later message not delivered" } else { "Not delivered" };
-            (Icon("fail", "crit"), html!("<b>{} to {}</b>: {}", words, target(cx, &failure.target), error(failure)))
+            (Icon("fail", "crit"), html!("<b>{} to {}</b>: {}", words, target(cx, &failure.target), error(&part.error)))
+        }
+        What::Fallback(sent) => {
+            small.push(html!("it is the fallback, and got NotificationUndelivered"));
+            (Icon("in", "info"), html!("<b>Reported to {}</b>", target(cx, &sent.target)))
         }
         What::NeverDelivered(lost) => {
             small.push(html!("it ended before the receiver accepted it"));
             (Icon("fail", "crit"), html!("<b>The firing was never delivered to {}</b>", target(cx, &lost.target)))
         }
-        What::Notified(notified, status, retried) => {
+        What::Notified(notified) => {
             let integrations = same.iter().rev().filter_map(|event| match event.what {
-                What::Notified(Notified { target, .. }, ..) => {
+                What::Notified(Notified { target, .. }) => {
                     Some(decision_text::slot_name(cx.config, &target.receiver, &target.integration))
                 }
                 _ => None,
             });
-            small = delivery_remarks(cx, history, notified, retried, is_cluster);
+            small = delivery_remarks(cx, history, notified, retried(history, notified, alert), is_cluster);
 
             if notified.cut.contains(&alert) {
                 let to = html!("{} ({})", bdi(&notified.target.receiver), listing(integrations));
                 (Icon("warn", "f warn"), decision_text::cut_from(cx, &to))
             } else {
-                let how = if status == Status::Resolved { " as resolved" } else { "" };
+                let how = if status(notified, alert) == Status::Resolved { " as resolved" } else { "" };
                 let icon = Icon("in", if notified.degradation.is_some() { "warn" } else { "info" });
                 let to = bdi(&notified.target.receiver);
                 (icon, html!("<b>{} to {}</b>{} ({})", decision_text::delivered(cx), to, how, listing(integrations)))
@@ -227,7 +238,7 @@ fn line(
         }
     };
 
-    let last = last.filter(|last| *last - event.at >= TimeDelta::seconds(1)).map(|last| time.clock(last));
+    let last = Some(event.last).filter(|last| *last - event.at >= TimeDelta::seconds(1)).map(|last| time.clock(last));
     Line { at: time.clock(event.at), last, node: None, icon, text, small: join(small, "; ") }
 }
 
@@ -245,7 +256,12 @@ fn delivery_remarks(
     }
 
     if let Some(run) = retried {
-        remarks.push(html!("{} late, after {}: {}", span(notified.at - run.from), attempts(run), error(run)));
+        remarks.push(html!(
+            "{} late, after {}: {}",
+            span(notified.at - run.from),
+            attempts(run.attempts),
+            error(&run.error)
+        ));
     }
     if notified.is_shortened {
         remarks.push(html!("shortened text"));
@@ -258,10 +274,16 @@ fn delivery_remarks(
 
 /// Returns a sentence for each reason why integrations were not notified of `firing`, with their names.
 pub fn reasons(cx: &Context<'_>, outcomes: &[FiringOutcome], firing: &Firing) -> Vec<Html> {
+    let unsent = Vec::from_iter(outcomes.iter().filter(|outcome| outcome.firing == *firing && outcome.result.is_err()));
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
-    for outcome in outcomes.iter().filter(|outcome| outcome.firing == *firing) {
-        if let Err(reason) = &outcome.result {
-            by_reason.entry(reason).or_default().push(outcome.to.name(cx.config));
+    for FiringOutcome { to, result, .. } in &unsent {
+        let covers = |whole: &&FiringOutcome| {
+            whole.to.integration.is_none() && whole.to.receiver == to.receiver && whole.result == *result
+        };
+        if let Err(reason) = result
+            && (to.integration.is_none() || !unsent.iter().any(covers))
+        {
+            by_reason.entry(reason).or_default().push(to.name(cx.config));
         }
     }
 
@@ -292,16 +314,9 @@ impl Picture {
         let time = &cx.request.time;
         let now = time.now;
         let timeline = history.alerts.get(&alert);
-        let firings = timeline
-            .iter()
-            .flat_map(|timeline| &timeline.firings)
-            .map(|firing| (firing.start, firing.end.unwrap_or(firing.last_seen)));
-        let is_over = |(start, end): &(Time, Time)| {
-            // The decision log has whole seconds.
-            let precedes = |since: Time| start.timestamp() < since.timestamp() && end.timestamp() <= since.timestamp();
-            now - *end < RECENT && firing_since.is_none_or(precedes)
-        };
-        let firings: Vec<_> = firings.filter(is_over).chain(firing_since.map(|since| (since, now))).collect();
+        let firings =
+            timeline.iter().flat_map(|timeline| &timeline.firings).map(|firing| (firing.start, firing.until(now)));
+        let firings = Vec::from_iter(firings.filter(|(_, end)| now - *end < RECENT));
 
         let sent = history.notifications.iter().filter(|sent| now - sent.at < RECENT && sent.firing.contains(&alert));
         let sent: Vec<_> = sent.filter(|sent| !sent.cut.contains(&alert)).map(|sent| (sent.at, sent.at)).collect();

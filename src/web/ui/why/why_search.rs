@@ -17,9 +17,10 @@ use crate::{
     alert::{Entry, Fingerprint, Labels},
     base::clock::Time,
     config::Config,
+    go::text::parse_time,
     history::{
-        decision_log::{Muted, Outcome, Status},
-        merged::MergedHistory,
+        decision_log::{Muted, Outcome, Query, Status},
+        merged::{Depth, MergedHistory},
     },
     state::alert_store::Alerts,
     web::{
@@ -44,7 +45,7 @@ const ROWS: usize = 30;
 /// The maximum number of events shown in an expanded result. The alert's own page has all of them.
 const EVENTS_MAX: usize = 5;
 /// The maximum number of alerts that the search lists although it did not find them in the decision logs, such as
-/// alerts that still wait for their first flush.
+/// alerts that match by an annotation.
 const FIRING_MAX: usize = 10;
 const OUTCOMES: [(Outcome, &str); 3] =
     [(Outcome::Notified, "notified"), (Outcome::Muted, "suppressed"), (Outcome::Failed, "not delivered")];
@@ -116,16 +117,25 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
         at >= search.since && of_name.all(|matcher| matcher.matches_value(name))
     });
 
-    // `carillonctl why` asks here for the resolved and dropped alerts, which neither the API nor the decision log has.
+    // `carillonctl why` asks here for the resolved and dropped alerts, which neither the API nor a decision has.
     if field("format") == "json" {
-        let ended: BTreeMap<String, Labels> = ended(alerts, &search, request.time.now)
-            .map(|entry| (entry.fingerprint().to_string(), entry.labels().clone()))
-            .take(ROWS)
-            .collect();
+        let since = parse_time(field("since")).ok();
+        let history = MergedHistory::read(
+            cx.decisions(),
+            &Query { since, ..search.query.clone() },
+            Depth::Firings,
+            request.time.now,
+        )
+        .await;
+        let recorded = history.alerts.iter().map(|(alert, timeline)| (*alert, timeline.labels.clone()));
+        let stored =
+            ended(alerts, &search, request.time.now).map(|entry| (entry.fingerprint(), entry.labels().clone()));
+        let ended: BTreeMap<String, Labels> =
+            stored.chain(recorded).take(ROWS).map(|(alert, labels)| (alert.to_string(), labels)).collect();
         return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
     }
 
-    let mut history = search.history(cx).await;
+    let mut history = search.history(cx, Depth::Firings).await;
     history.add_stored_silences(cx.stored_silences());
     let mut all = findings(cx.config, &history);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
@@ -262,7 +272,7 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: 
         .collect();
     outcomes.sort_unstable();
     if outcomes.is_empty() {
-        outcomes.push((finding.checked, "wait", "dim", "no message recorded; last flush"));
+        outcomes.push((finding.checked, "wait", "dim", "no message recorded; last seen"));
     }
 
     let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));
@@ -275,7 +285,7 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: 
 }
 
 /// Returns the alerts that match `search` but are not among `findings`, the results from the decision logs. Such an
-/// alert still waits for its first flush, has no integration, or matches by an annotation, which those logs lack.
+/// alert matches by an annotation, which those logs lack, or only its end was posted.
 fn unrecorded(cx: &Context<'_>, store: &Alerts, search: &Search<'_>, findings: &[Finding<'_>]) -> Vec<Subject> {
     let filter = &search.filter;
     let mut seen: HashSet<Fingerprint> = findings.iter().map(|finding| finding.fingerprint).collect();

@@ -8,8 +8,10 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh64::Xxh64;
 
-use super::model::Group;
-use crate::alert::{Fingerprint, Labels};
+use crate::{
+    alert::{Fingerprint, Labels},
+    history::decision_log::{files::Share, model::Group},
+};
 
 /// The number of slots in the cache of already written label sets. Like the other cache sizes, it is a power of two.
 /// The caches are small enough for the CPU cache, and large enough that few of 10,000 alerts' label sets are written
@@ -99,12 +101,18 @@ fn number_of(group: &Group, receiver: &str) -> u64 {
 
 impl Default for Written {
     fn default() -> Self {
-        let groups = Groups { slots: vec![None; GROUPS] };
-        Written { sets: Numbers::new(SETS), groups, names: Numbers::new(NAMES), recent: Vec::new() }
+        Written::of(Share::Decisions)
     }
 }
 
 impl Written {
+    /// Returns empty caches, with room for what the records of `share` have.
+    pub fn of(share: Share) -> Self {
+        let sets = Numbers::new(if share == Share::Silences { 1 } else { SETS });
+        let groups = Groups { slots: vec![None; if share == Share::Decisions { GROUPS } else { 1 }] };
+        Written { sets, groups, names: Numbers::new(NAMES), recent: Vec::new() }
+    }
+
     pub fn clear(&mut self) {
         self.sets.slots.fill(EMPTY);
         self.groups.slots.fill(None);
