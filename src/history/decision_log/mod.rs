@@ -111,6 +111,8 @@ struct Inner {
     metrics: Arc<Metrics>,
     node: Arc<str>,
     mode: WriterMode,
+    /// The size of a queue above which it is written at once. A batch that exceeds its share would be dropped.
+    batch_bytes: usize,
     /// The maximum age of the decisions that searches return.
     age_max: TimeDelta,
     opened_at: Time,
@@ -184,6 +186,7 @@ impl Decisions {
             metrics: Arc::clone(metrics),
             node: node.into(),
             mode,
+            batch_bytes: (config.bytes_max / 64).min(BATCH_BYTES as u64) as usize,
             age_max,
             opened_at: now,
             queues: Share::ALL.map(|share| Mutex::new(Queue::open(share, &mut log, now))),
@@ -391,7 +394,7 @@ impl Inner {
         }
 
         self.wake.queued.notify_one();
-        if bytes > BATCH_BYTES {
+        if bytes > self.batch_bytes {
             self.wake.write_now.notify_one();
         }
     }

@@ -24,7 +24,7 @@ use crate::{
     history::decision_log::{
         Alert, Answered, Beyond, BreakCause, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
     },
-    state::alert_store::{FiringNote, Stage},
+    state::alert_store::{FiringNote, FiringStage},
 };
 
 /// The maximum number of large groups whose labels are kept. Beyond it, every alert may be in one.
@@ -161,8 +161,8 @@ impl Collector {
         self.count_bytes();
     }
 
-    /// Selects the records from before the period that may correct an end in it.
-    pub(super) fn doubtful_ends(&self) -> Option<Beyond> {
+    /// Selects the records from before the period that may correct a firing in it.
+    pub(super) fn doubtful_firings(&self) -> Option<Beyond> {
         let from = |pieces: &[Piece]| firings::doubtful_from(pieces, self.history.from);
         Beyond::of(self.pieces.iter().filter_map(|(alert, pieces)| Some((*alert, from(pieces)?))))
     }
@@ -199,7 +199,7 @@ impl Collector {
     /// Notes when an alert fired again after the period, so that those messages are not taken for its last firing's.
     pub(super) fn add_later_firing(&mut self, record: &Decision) {
         if let Some(Fact::Firing(note, _)) = record.fact.as_deref()
-            && !matches!(note.stage, Stage::Over(_))
+            && !matches!(note.stage, FiringStage::Over(_))
             && let Some(timeline) = self.history.alerts.get_mut(&note.fingerprint)
             && timeline.firings.last().is_some_and(|last| last.until(self.now).max(last.last_seen) < note.learned)
         {
@@ -296,11 +296,15 @@ impl Collector {
         let Some(timeline) = self.history.alerts.get_mut(&alert.fingerprint) else { return };
 
         let mut spans = Vec::new();
-        if let Some(first) = firings::covering(&timeline.firings, decision, alert) {
+        let is_repeated_in =
+            |it: &Firing| decision.count > 1 && decision.at < it.learned && it.learned <= decision.last;
+        let first = firings::covering(&timeline.firings, decision, alert);
+        if let Some(first) = first.or_else(|| timeline.firings.iter().position(is_repeated_in)) {
             // An alert that expires and goes on between two flushes looks the same at both.
             let repeated =
                 timeline.firings[first + 1..].iter().take_while(|it| decision.count > 1 && it.learned <= decision.last);
-            for index in first..=first + repeated.count() {
+            let last = first + repeated.count();
+            for index in first..=last {
                 let firing = &mut timeline.firings[index];
                 // After a restart, a flush has only what the disk had.
                 let is_live = || !self.history.coverage.has_start_between(firing.last_seen, decision.at);
@@ -310,8 +314,10 @@ impl Collector {
                 }
 
                 timeline.fates[index].add(fate.clone());
-                let from = if index == first { decision.at } else { firing.learned };
-                spans.push((firing.start, from, decision.last));
+                let from = if is_repeated_in(firing) { firing.learned } else { decision.at };
+                // Of two flushes, the second has seen a later firing.
+                let is_seen_once = decision.count == 2 && index == first && index < last;
+                spans.push((firing.start, from, if is_seen_once { from } else { decision.last }));
             }
         } else if is_in_period && let Some(start) = self.infer(decision, alert, fate) {
             spans.push((start, decision.at, decision.last));

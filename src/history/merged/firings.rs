@@ -4,6 +4,8 @@
 //! times overlap are one firing, and the one with the latest post says how it has ended. So a node that has missed
 //! posts, and took the alert for expired or for still firing, is overruled by one that has not.
 
+use chrono::TimeDelta;
+
 use super::Firing;
 use crate::{
     base::{
@@ -11,7 +13,7 @@ use crate::{
         durations::{NETWORK_DELAY, ONE_POST},
     },
     history::decision_log::{Alert, Decision, Status},
-    state::alert_store::{FiringNote, Sequel, Stage},
+    state::alert_store::{FiringNote, FiringStage, Sequel},
 };
 
 /// One node's record of one firing.
@@ -21,7 +23,7 @@ pub struct Piece {
     start: Time,
     pub learned: Time,
     last_post: Time,
-    stage: Stage,
+    stage: FiringStage,
     is_from_script: bool,
     sequel: Option<Sequel>,
     reaches_nobody: bool,
@@ -32,9 +34,17 @@ pub struct Piece {
 /// Adds the `note` that `node` recorded at `at`. Each node's records must come newest first.
 pub fn add(pieces: &mut Vec<Piece>, node: usize, at: Time, note: &FiringNote, reaches_nobody: bool) {
     let FiringNote { stage, start, learned, last_post, is_from_script, sequel, .. } = *note;
-    let has_start = matches!(stage, Stage::Began | Stage::Over(_)) || sequel == Some(Sequel::AfterAbsence);
+    let has_start = matches!(stage, FiringStage::Began | FiringStage::Over(_)) || sequel == Some(Sequel::AfterAbsence);
 
-    if stage == Stage::Began {
+    // A firing post has followed this end in the same instant.
+    if matches!(stage, FiringStage::Posted(_))
+        && let Some(running) = pieces.iter_mut().find(|it| it.node == node && it.stage == FiringStage::Running)
+        && running.last_post == last_post
+    {
+        running.learned = last_post;
+    }
+
+    if stage == FiringStage::Began {
         // An expiry is recorded at a stop, and again afterwards. A kill may have lost an end and the next start.
         let later = pieces.iter_mut().rev().filter(|later| later.node == node).take_while(|later| !later.has_start);
         let mut is_added = false;
@@ -78,11 +88,15 @@ pub fn join(pieces: &[Piece]) -> Vec<Firing> {
     firings
 }
 
-/// Returns the earliest time before `since` from which on another node may have recorded a better end than `pieces`
-/// have. A node that was away learns of an end late, and then as it was last posted.
+/// Returns the earliest time before `since` from which on other records may correct `pieces`. A node that was away
+/// learns of an end late, and then as it was last posted. It also forgets that an alert has expired since its start.
 pub fn doubtful_from(pieces: &[Piece], since: Time) -> Option<Time> {
-    let is_doubtful = |piece: &Piece| matches!(piece.stage, Stage::Heard(_) | Stage::Expired(_) | Stage::Vanished);
-    joined(pieces).into_iter().filter(is_doubtful).map(|piece| piece.last_post).find(|at| *at < since)
+    let doubtful_from = |piece: Piece| match piece.stage {
+        _ if piece.learned - piece.start > TimeDelta::minutes(1) => Some(piece.start),
+        FiringStage::Heard(_) | FiringStage::Expired(_) | FiringStage::Vanished => Some(piece.last_post),
+        _ => None,
+    };
+    joined(pieces).into_iter().filter_map(doubtful_from).find(|at| *at < since)
 }
 
 fn joined(pieces: &[Piece]) -> Vec<Piece> {
@@ -112,20 +126,22 @@ fn joined(pieces: &[Piece]) -> Vec<Piece> {
 
 impl Piece {
     fn is_over(&self) -> bool {
-        matches!(self.stage, Stage::Over(_))
+        matches!(self.stage, FiringStage::Over(_))
     }
 
     /// Of the records of one firing, that with the greatest weight has its end.
     fn weight(&self) -> (Time, u8, Option<Time>) {
         let rank = match self.stage {
             // The nodes get one post at slightly different times.
-            Stage::Began | Stage::Vanished | Stage::Over(_) => return (self.last_post - ONE_POST, 0, None),
+            FiringStage::Began | FiringStage::Vanished | FiringStage::Over(_) => {
+                return (self.last_post - ONE_POST, 0, None);
+            }
             // It has begun again in the instant of an end.
-            Stage::Running if self.learned == self.last_post => 5,
-            Stage::Running => 1,
-            Stage::Expired(_) => 2,
-            Stage::Heard(_) => 3,
-            Stage::Posted(_) => 4,
+            FiringStage::Running if self.learned == self.last_post => 5,
+            FiringStage::Running => 1,
+            FiringStage::Expired(_) => 2,
+            FiringStage::Heard(_) => 3,
+            FiringStage::Posted(_) => 4,
         };
         (self.last_post, rank, self.stage.end())
     }
@@ -134,9 +150,11 @@ impl Piece {
     fn goes_on_with(&self, next: &Piece) -> bool {
         match self.stage {
             _ if next.learned < self.last_post || next.learned == self.learned => true,
-            Stage::Expired(end) => next.learned < end,
+            FiringStage::Expired(end) => next.learned < end,
             // One Prometheus of a pair may still post a firing that the other one has ended.
-            Stage::Heard(end) | Stage::Posted(end) => next.learned < end || (next.start < end && !next.is_from_script),
+            FiringStage::Heard(end) | FiringStage::Posted(end) => {
+                next.learned < end || (next.start < end && !next.is_from_script)
+            }
             _ => next.start - self.last_post <= ONE_POST,
         }
     }
@@ -148,7 +166,7 @@ impl Piece {
             end,
             learned: if self.sequel == Some(Sequel::AfterAbsence) { start } else { self.learned.max(start) },
             last_seen: end.map_or(self.last_post, |end| end.max(self.last_post)).max(start),
-            is_running: self.stage == Stage::Running,
+            is_running: self.stage == FiringStage::Running,
             is_exact: true,
             is_recorded: true,
             reaches_nobody: self.reaches_nobody,

@@ -107,7 +107,10 @@ impl Coverage {
 
     /// Whether some node was started after `from`, and by `until`.
     pub fn has_start_between(&self, from: Time, until: Time) -> bool {
-        self.breaks.iter().any(|(_, it)| it.cause != BreakCause::Lost && from < it.until && it.until <= until)
+        // A break without a length only marks a stop.
+        let is_start =
+            |it: &Break| it.cause != BreakCause::Lost && (it.cause != BreakCause::Stopped || it.from < it.until);
+        self.breaks.iter().any(|(_, it)| is_start(it) && from < it.until && it.until <= until)
     }
 
     /// Returns the breaks that overlap `firing`.

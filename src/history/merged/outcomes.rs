@@ -44,6 +44,8 @@ pub struct NameSummary {
 pub struct Untold {
     pub untold: Vec<UntoldFiring>,
     pub untold_count: usize,
+    /// For how many of them the record may lack the message.
+    pub not_known_count: usize,
     /// A sentence for the firings of each name and cause.
     pub untold_lines: Vec<String>,
 }
@@ -71,6 +73,12 @@ enum Cause<'h> {
     NoIntegration,
     EndedBeforeFlush,
     NotKnown,
+}
+
+impl Cause<'_> {
+    fn is_not_known(self) -> bool {
+        matches!(self, Cause::NotKnown | Cause::Hindered(_, Hindrance::Interrupted))
+    }
 }
 
 struct Found<'h> {
@@ -119,13 +127,19 @@ impl Untold {
         Untold {
             untold: all.iter().take(LISTED_MAX).map(|found| found.listed(&words)).collect(),
             untold_count: all.len(),
+            not_known_count: all.iter().filter(|found| found.cause.is_not_known()).count(),
             untold_lines: groups.iter().take(LISTED_MAX).map(line).collect(),
         }
     }
 
     #[must_use]
     pub fn title(&self) -> String {
-        format!("Nobody was told of {} firing{}", self.untold_count, if self.untold_count == 1 { "" } else { "s" })
+        let firings = |count: usize| format!("{count} firing{}", if count == 1 { "" } else { "s" });
+        match (self.untold_count.saturating_sub(self.not_known_count), self.not_known_count) {
+            (sure, 0) => format!("Nobody was told of {}", firings(sure)),
+            (0, open) => format!("Whether anybody was told of {} is not known", firings(open)),
+            (sure, open) => format!("Nobody was told of {}, and of {open} more it is not known", firings(sure)),
+        }
     }
 
     /// Returns the first `most` lines, and one that says if there are more.
@@ -157,14 +171,15 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
         return Some(Cause::NoIntegration);
     }
     if firing.learned < read_from {
-        return not_known.filter(|_| !fate.was_open);
+        // A gap says so if the firing is only inferred, or was over when the record began.
+        return not_known.filter(|_| !fate.was_open && firing.is_recorded && firing.until(read_from) >= read_from);
     }
 
     let is_in = |group: &Labels| group.iter().all(|(name, value)| timeline.labels.get(name) == Some(value));
     match hindered {
         Some(Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::Cut(_))) => hindered,
         // The receiver still has an earlier firing.
-        _ if fate.was_open => None,
+        _ if fate.was_open => cut_before(timeline, index),
         Some(Cause::Hindered(_, Hindrance::Interrupted)) => not_known,
         Some(Cause::Hindered(_, Hindrance::BackOff(_))) if firing.is_running => None,
         Some(_) => hindered,
@@ -173,6 +188,13 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
         }
         None => not_known,
     }
+}
+
+/// Returns the cut of the firing before, which only the sending node knows of. The others take that firing for sent.
+fn cut_before(timeline: &AlertTimeline, index: usize) -> Option<Cause<'_>> {
+    let before = timeline.fates.get(index.checked_sub(1)?).filter(|fate| fate.told().is_none())?;
+    let (at, cut) = before.hindrance.as_ref().filter(|(_, it)| matches!(it, Hindrance::Cut(_)))?;
+    Some(Cause::Hindered(*at, cut))
 }
 
 impl Found<'_> {

@@ -117,7 +117,7 @@ async fn read_firings(reader: &Reader, query: &Query, collector: &mut Collector)
     };
     let nodes = reader.all(&query, |record| add(collector, record)).await;
 
-    if let Some(beyond) = collector.doubtful_ends().filter(|_| nodes.len() > 1) {
+    if let Some(beyond) = collector.doubtful_firings() {
         let since = collector.begins();
         let earlier = only_firings(&query, beyond, since);
         reader.all(&earlier, |record| if record.at < since { add(collector, record) } else { Time::UNIX_EPOCH }).await;

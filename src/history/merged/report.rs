@@ -262,7 +262,8 @@ impl Report {
 /// integrations of a receiver are idle, those are named. `history` must still have the heartbeats.
 #[must_use]
 pub fn idle_receivers(history: &MergedHistory, config: &Config, query: &Query) -> Vec<String> {
-    if !query.matchers.is_empty() || !query.words.is_empty() {
+    let lacks_messages = history.from >= history.until || history.gaps.contains(&Gap::TooLarge);
+    if lacks_messages || !query.matchers.is_empty() || !query.words.is_empty() {
         return Vec::new();
     }
 

@@ -13,7 +13,7 @@ use crate::{
 pub struct FiringNote {
     pub fingerprint: Fingerprint,
     pub labels: Labels,
-    pub stage: Stage,
+    pub stage: FiringStage,
     /// The start that the sender gave, or `learned` if that is earlier.
     pub start: Time,
     /// When a node first received the firing.
@@ -42,7 +42,7 @@ struct Resumed {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stage {
+pub enum FiringStage {
     Began,
     /// The alert fires at the time of the question. Such a note is not stored.
     Running,
@@ -57,12 +57,14 @@ pub enum Stage {
     Over(Time),
 }
 
-impl Stage {
+impl FiringStage {
     #[must_use]
     pub fn end(self) -> Option<Time> {
         match self {
-            Stage::Began | Stage::Running | Stage::Vanished => None,
-            Stage::Expired(end) | Stage::Heard(end) | Stage::Posted(end) | Stage::Over(end) => Some(end),
+            FiringStage::Began | FiringStage::Running | FiringStage::Vanished => None,
+            FiringStage::Expired(end) | FiringStage::Heard(end) | FiringStage::Posted(end) | FiringStage::Over(end) => {
+                Some(end)
+            }
         }
     }
 }
@@ -169,7 +171,7 @@ impl FiringNotes {
                 // A post without a start makes a new firing in the store, though its group has not seen an end.
                 let may_go_on = post.is_some_and(|post| !post.start_given) || after.start <= times.updated_at;
                 if is_in_doubt && may_go_on && !after.resolved_at(now) {
-                    let start = self.note(entry, &times, Stage::Running).start;
+                    let start = self.note(entry, &times, FiringStage::Running).start;
                     let resumed = Resumed { sequel: Sequel::AfterAbsence, start, learned: after.updated_at };
                     self.resumed.insert(entry.fingerprint(), resumed);
                     return;
@@ -182,7 +184,7 @@ impl FiringNotes {
                 let Some(stage) = end_between(&times, &after, post, expiry, now) else { return };
 
                 self.end(entry, times, &after, stage, now);
-                if matches!(stage, Stage::Posted(_) | Stage::Heard(_)) {
+                if matches!(stage, FiringStage::Posted(_) | FiringStage::Heard(_)) {
                     return;
                 }
                 (stage.end().map(|at| PastEnd { at, is_explicit: false }), Some(times.updated_at))
@@ -201,7 +203,7 @@ impl FiringNotes {
         };
         let (start, end) = post.map_or((after.start, after.end), |post| (post.starts_at, Some(post.ends_at)));
         if let Some(end) = end.filter(|end| is_new && start < *end) {
-            let note = self.note(entry, &after, Stage::Over(end));
+            let note = self.note(entry, &after, FiringStage::Over(end));
             self.pending.push(FiringNote { start, learned: end, sequel: None, ..note });
         }
     }
@@ -210,7 +212,7 @@ impl FiringNotes {
     pub fn removed(&mut self, entry: &Entry, alert: &Alert, now: Time) {
         if self.is_on && !alert.explicit {
             let times = Times::of(alert, entry.source());
-            self.end(entry, times, &times, self.expiry(&times, now).unwrap_or(Stage::Vanished), now);
+            self.end(entry, times, &times, self.expiry(&times, now).unwrap_or(FiringStage::Vanished), now);
         }
         if self.resumed.remove(&entry.fingerprint()).is_some() {
             shrink!(self.resumed);
@@ -228,14 +230,18 @@ impl FiringNotes {
     pub fn present(&self, entry: &Entry, alert: &Alert, now: Time) -> FiringNote {
         let times = Times::of(alert, entry.source());
         let is_in_doubt = entry.is_in_grace(now) && self.may_have_missed_posts(&times);
-        let expiry = self.expiry(&times, now).map(|expiry| if is_in_doubt { Stage::Vanished } else { expiry });
-        self.note(entry, &times, expiry.unwrap_or(Stage::Running))
+        let expiry = self.expiry(&times, now).map(|expiry| if is_in_doubt { FiringStage::Vanished } else { expiry });
+        self.note(entry, &times, expiry.unwrap_or(FiringStage::Running))
     }
 
     /// Returns how the firing has ended if its end has passed. Only a stop in good order writes the last ends to disk.
-    fn expiry(&self, times: &Times, now: Time) -> Option<Stage> {
+    fn expiry(&self, times: &Times, now: Time) -> Option<FiringStage> {
         let end = times.passed_end(now)?;
-        Some(if times.may_be_stale && self.stopped_at.is_none() { Stage::Vanished } else { Stage::Expired(end) })
+        Some(if times.may_be_stale && self.stopped_at.is_none() {
+            FiringStage::Vanished
+        } else {
+            FiringStage::Expired(end)
+        })
     }
 
     /// Whether a post that would have moved the end may have come while the node was away.
@@ -257,23 +263,23 @@ impl FiringNotes {
             };
         }
 
-        self.pending.push(self.note(entry, times, Stage::Began));
+        self.pending.push(self.note(entry, times, FiringStage::Began));
     }
 
-    fn end(&mut self, entry: &Entry, mut times: Times, after: &Times, stage: Stage, now: Time) {
-        if let Stage::Posted(end) | Stage::Heard(end) = stage
+    fn end(&mut self, entry: &Entry, mut times: Times, after: &Times, stage: FiringStage, now: Time) {
+        if let FiringStage::Posted(end) | FiringStage::Heard(end) = stage
             && end > times.start
         {
             times.start = times.start.min(after.start);
         }
-        if matches!(stage, Stage::Posted(_)) {
+        if matches!(stage, FiringStage::Posted(_)) {
             times.updated_at = now;
         }
 
         self.pending.push(self.note(entry, &times, stage));
     }
 
-    fn note(&self, entry: &Entry, times: &Times, stage: Stage) -> FiringNote {
+    fn note(&self, entry: &Entry, times: &Times, stage: FiringStage) -> FiringNote {
         let resumed = self.resumed.get(&entry.fingerprint()).copied();
         FiringNote {
             fingerprint: entry.fingerprint(),
@@ -293,11 +299,11 @@ fn end_between(
     before: &Times,
     after: &Times,
     post: Option<&Posted<'_>>,
-    expiry: Option<Stage>,
+    expiry: Option<FiringStage>,
     now: Time,
-) -> Option<Stage> {
+) -> Option<FiringStage> {
     if after.firing_number > before.firing_number && after.accepted_at > before.updated_at {
-        return Some(expiry.unwrap_or(Stage::Vanished));
+        return Some(expiry.unwrap_or(FiringStage::Vanished));
     }
 
     let end = post.map(|post| post.ends_at).or(after.end);
@@ -309,5 +315,5 @@ fn end_between(
     // A sender's clock may be ahead, and a script may date its end back to before the start.
     let end = end.filter(|_| after.is_explicit)?;
     let end = if end > before.start { end.min(now) } else { after.updated_at.max(before.start) };
-    Some(if post.is_some() { Stage::Posted(end) } else { Stage::Heard(end) })
+    Some(if post.is_some() { FiringStage::Posted(end) } else { FiringStage::Heard(end) })
 }

@@ -43,7 +43,7 @@ use crate::{
 pub use self::{
     budget::Routing,
     dropped::{DropCause, DroppedNames},
-    firing_notes::{FiringNote, Sequel, Stage},
+    firing_notes::{FiringNote, FiringStage, Sequel},
 };
 
 /// Returns until when the resolution of `alert` has to be stored and replicated. Until then an offline node or a backup

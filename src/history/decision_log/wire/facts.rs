@@ -7,7 +7,7 @@ use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
     history::decision_log::model::{Break, BreakCause, Counted, Fact, Reported, Routed},
-    state::alert_store::{FiringNote, Sequel, Stage},
+    state::alert_store::{FiringNote, FiringStage, Sequel},
 };
 
 /// Times are in microseconds before the time of the record.
@@ -38,8 +38,8 @@ const REACHES_NOBODY: u32 = 4;
 const AFTER_ABSENCE: u32 = 8;
 
 /// The order is stored on disk and sent to peers, so add new stages at the end.
-fn stages(end: Time) -> [Stage; 7] {
-    use Stage::{Began, Expired, Heard, Over, Posted, Running, Vanished};
+fn stages(end: Time) -> [FiringStage; 7] {
+    use FiringStage::{Began, Expired, Heard, Over, Posted, Running, Vanished};
     [Began, Running, Vanished, Expired(end), Heard(end), Posted(end), Over(end)]
 }
 
