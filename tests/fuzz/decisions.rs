@@ -9,7 +9,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use carillon::{
     alert::{
-        Labels,
+        Labels, Posted, Zones,
         matcher::{MatchOp, Matcher},
     },
     app::BUILD,
@@ -17,12 +17,19 @@ use carillon::{
         clock::{Clock, Time},
         metrics::{Metrics, MetricsOptions},
         storage::{Disk, MemoryDisk, SmallFiles as _, WriterMode},
+        time_zones::Tz,
     },
     history::decision_log::{
-        Alert, AskPeers, Attempt, Claim, Cursor, Decision, Decisions, DecisionsConfig, Group, Logged, Muted, Outcome,
-        Pattern, Phase, Query, Reader, Run, Signature, Slot, Status, Subject, Totals, Why,
+        Alert, AskPeers, Attempt, Beyond, Claim, Cursor, Decision, Decisions, DecisionsConfig, Group, Logged, Muted,
+        Outcome, Pattern, Phase, Query, Reader, Routed, Run, Signature, Slot, Status, Subject, Totals, Why,
     },
+    history::merged::{
+        Depth, MergedHistory,
+        timeline::{Timeline, TimelineOptions},
+    },
+    state::alert_store::{Alerts, AlertsConfig},
 };
+use chrono::TimeDelta;
 use tokio::runtime::Runtime;
 
 use crate::{
@@ -32,7 +39,7 @@ use crate::{
 };
 
 const CONFIG: DecisionsConfig = DecisionsConfig { bytes_max: 1 << 20, age_max: Duration::from_secs(432_000) };
-const FILE: &str = "decisions/0000000001-1";
+const FILES: [&str; 2] = ["decisions/0000000001-1", "decisions/firings.0000000001-1"];
 
 /// Uses virtual time, so that a case depends only on its number.
 pub struct DecisionLog {
@@ -90,10 +97,33 @@ fn decision(rng: &mut Rng) -> Decision {
     decision
 }
 
-fn queries() -> [Query; 4] {
+/// A post that begins or ends one of two alerts.
+fn post(rng: &mut Rng, now: Time) -> Posted<'static> {
+    let value = ["a", "\u{202e}é"][rng.below(2)];
+    Posted {
+        fingerprint: Labels::from_pairs([("l0", value)]).fingerprint(),
+        labels: vec![("l0".into(), value.into())],
+        annotations: Vec::new(),
+        generator_url: "".into(),
+        starts_at: now - TimeDelta::minutes(1),
+        ends_at: now + TimeDelta::minutes(rng.below(2) as i64),
+        timeout: false,
+        start_given: rng.one_in(2),
+        zones: Zones::default(),
+    }
+}
+
+fn queries() -> [Query; 5] {
     let matcher = |op, value: &str| Matcher::new(op, "l0", value).expect("a matcher");
     [
         Query { limit: 3, ..Query::default() },
+        Query {
+            firings: true,
+            fallbacks: true,
+            is_exhaustive: true,
+            beyond: Some(Beyond { since: Time::UNIX_EPOCH, alerts: vec![Labels::default().fingerprint()] }),
+            ..Query::default()
+        },
         Query { matchers: vec![matcher(MatchOp::Equal, "a"), matcher(MatchOp::NotRegex, "b.*")], ..Query::default() },
         Query {
             fingerprint: Some(Labels::default().fingerprint()),
@@ -109,9 +139,14 @@ fn queries() -> [Query; 4] {
 }
 
 impl DecisionLog {
-    fn open(&self, disk: &MemoryDisk) -> Decisions {
+    fn open(&self, disk: &MemoryDisk) -> (Decisions, Arc<Alerts>) {
         let seam: Arc<dyn Disk> = Arc::new(disk.clone());
-        Decisions::open(CONFIG, "n1", &seam, &self.clock, &self.metrics, WriterMode::Task)
+        let decisions = Decisions::open(CONFIG, "n1", &seam, &self.clock, &self.metrics, WriterMode::Task);
+        let config = AlertsConfig { per_alertname_limit: 0, memory_max: 1 << 20, retention: CONFIG.age_max };
+        let alerts = Arc::new(Alerts::new(config, &self.clock));
+        decisions.set_routes(Arc::new(|_, _| Routed { receivers: ["a".into()].into(), reaches_nobody: false }));
+        decisions.watch(&alerts);
+        (decisions, alerts)
     }
 
     /// A file, or an answer to a peer's question, as this program writes it.
@@ -119,7 +154,11 @@ impl DecisionLog {
         let target = <DecisionLog as Target>::new();
         let disk = MemoryDisk::new();
         target.runtime.block_on(async {
-            let decisions = target.open(&disk);
+            let (decisions, alerts) = target.open(&disk);
+            for _ in 0..rng.below(5) {
+                alerts.put(&[post(rng, target.clock.now())], target.clock.now());
+                decisions.record_firings();
+            }
             let mut run = Run::default();
             for number in 0..rng.between(1, 5) as u64 {
                 let made = decision(rng);
@@ -131,7 +170,11 @@ impl DecisionLog {
             }
             decisions.close().await;
             if !wants_answer {
-                let name = disk.list("decisions").expect("memory").remove(0).0;
+                let name = {
+                    let mut files = disk.list("decisions").expect("memory");
+                    files.sort_unstable();
+                    files.remove(rng.below(files.len())).0
+                };
                 return disk.read(&format!("decisions/{name}")).expect("memory").unwrap_or_default();
             }
             let asked = Arc::new(Mutex::new(Bytes::new()));
@@ -143,7 +186,7 @@ impl DecisionLog {
             let asker = Reader::new(Decisions::off(), "n0", Some(ask));
             let subject = if rng.one_in(4) { Subject::SilenceActivity } else { Subject::Decisions };
             match subject {
-                Subject::Decisions => drop(asker.everywhere(&queries()[rng.below(4)]).await),
+                Subject::Decisions => drop(asker.everywhere(&queries()[rng.below(5)]).await),
                 Subject::SilenceActivity => drop(asker.silence_activity(&silences()).await),
             }
             let question = asked.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -203,7 +246,9 @@ impl Target for DecisionLog {
     fn run(&mut self, case: &Case) -> bool {
         let disk = MemoryDisk::new();
         if case.kind == "file" {
-            disk.set_file(FILE, case.bytes.clone());
+            for file in FILES {
+                disk.set_file(file, case.bytes.clone());
+            }
         } else {
             *self.answer.lock().unwrap_or_else(PoisonError::into_inner) = case.bytes.clone().into();
             let cursor = URL_SAFE_NO_PAD.encode(&case.bytes).parse::<Cursor>();
@@ -216,7 +261,7 @@ impl Target for DecisionLog {
             let bytes = answer.lock().unwrap_or_else(PoisonError::into_inner).clone();
             Box::pin(std::future::ready(vec![("n2".into(), Some(bytes))]))
         });
-        let decisions = self.runtime.block_on(async { self.open(&disk) });
+        let (decisions, _) = self.runtime.block_on(async { self.open(&disk) });
         let reader = Reader::new(decisions, "n1", (case.kind == "message").then_some(peers));
         self.runtime.block_on(async {
             // As a peer's question, too.
@@ -231,6 +276,11 @@ impl Target for DecisionLog {
                     .filter_map(|id| quieted.get(id))
                     .all(|last| last.alerts > 0 || case.kind == "message")
             );
+            let now = self.clock.now();
+            let history = MergedHistory::read(&reader, &Query::default(), Depth::Outcomes, now).await;
+            let options = TimelineOptions { zone: Tz::UTC, has_heartbeats: true, lines_max: 100, is_shadow: false };
+            assert!(!Timeline::of(history, Time::UNIX_EPOCH, &options).text().is_empty());
+
             Self::read_all(&reader).await || (case.kind == "message" && understood)
         })
     }

@@ -178,6 +178,19 @@ fn recorded_decisions_are_counted() {
 }
 
 #[test]
+fn a_log_without_records_of_firings_gives_them_as_inferred() {
+    let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    copy("format-7-0.10.0/decisions", &dir.path().join("data/decisions"));
+    let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+
+    let text = server.text("/api/v2/carillon/timeline?since=2027-01-08T00:00:00Z&format=text");
+    for words in ["firings are only inferred", "fired     Firing", "resolved  Over", "notified  team", "failed    team"]
+    {
+        assert!(text.contains(words), "no {words:?} in {text}");
+    }
+}
+
+#[test]
 fn recorded_changes_of_silences_are_told_without_the_silences() {
     let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
     copy("silence-changes/decisions", &dir.path().join("data/decisions"));

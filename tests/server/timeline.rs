@@ -190,3 +190,34 @@ fn three_nodes_give_one_timeline_with_what_the_receiver_got_also_without_the_sen
         );
     }
 }
+
+#[test]
+fn neither_firings_nor_silences_push_a_notification_out_of_the_log() {
+    let hook = Hook::start();
+    let config = json!({
+        "route": {"receiver": "nobody", "group_wait": "0s", "routes": [{"matchers": ["page=yes"], "receiver": "team"}]},
+        "receivers": [{"name": "nobody"}, {"name": "team", "webhook_configs": [{"url": hook.url()}]}],
+    });
+    let dir = dir_with(&config.to_string());
+    let server = Server::start(dir.path(), &["--decisions.max-size=1MB"]);
+    server
+        .post_alerts(&json!([{"labels": {"alertname": "Down", "page": "yes", "trace": "at line 1\n".repeat(1_000)}}]));
+    hook.wait("the page", |all| (!all.is_empty()).then_some(()));
+
+    let over = (Utc::now() - TimeDelta::seconds(2), Utc::now() - TimeDelta::seconds(1));
+    for round in 0..400 {
+        let labels = |n: usize| json!({"alertname": "Storm", "pod": format!("{round}-{n}-{}", "x".repeat(200))});
+        server.post_alerts(
+            &(0..20).map(|n| json!({"labels": labels(n), "startsAt": over.0, "endsAt": over.1})).collect(),
+        );
+        server.post("/api/v2/silences", &silence(&format!("{round} {}", "y".repeat(250)))).unwrap();
+    }
+    assert_eq!(server.stop(), Some(0));
+
+    let files = std::fs::read_dir(dir.path().join("data/decisions")).unwrap();
+    assert!(files.map(|file| file.unwrap().metadata().unwrap().len()).sum::<u64>() <= 1 << 20);
+    let server = Server::start(dir.path(), &["--decisions.max-size=1MB"]);
+    let text = timeline(&server.address, &["Down"]).1;
+    assert!(text.contains("  notified  team (webhook[0]): firing Down"), "{text}");
+    assert!(text.contains("firings are only inferred") && text.contains("are no longer kept"), "{text}");
+}

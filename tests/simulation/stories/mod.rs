@@ -22,6 +22,7 @@ mod karma;
 mod large_organisation;
 mod long_repeats;
 mod orphaned_requests;
+mod outcomes;
 mod pages;
 mod prometheus_pairs;
 mod recurring;

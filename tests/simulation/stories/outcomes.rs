@@ -1,0 +1,153 @@
+//! Each firing has an outcome: the timeline's summary, Report and the shift's text say who was told, or why nobody was.
+
+use chrono::TimeDelta;
+use serde_json::{Value, json};
+
+use super::site::{Failure, HOUR, PLAIN, Site, labels, moment, second, time};
+
+on_one_node_and_three!(
+    each_untold_firing_is_named_with_its_cause,
+    a_period_has_the_attempts_and_the_error_of_that_period,
+    an_end_that_ends_nothing_is_no_firing,
+);
+
+const ROUTES: &str = "
+route:
+  {receiver: on-call, group_by: [alertname], group_wait: 30s, group_interval: 1m, repeat_interval: 48h, routes: [
+    {matchers: [alertname=Noise], receiver: nobody},
+    {matchers: [alertname=Night], mute_time_intervals: [always]},
+    {matchers: [alertname=Refused], receiver: broken},
+    {matchers: [alertname=Never], receiver: spare}]}
+time_intervals: [{name: always, time_intervals: [{times: [{start_time: '00:00', end_time: '24:00'}]}]}]
+inhibit_rules: [{source_matchers: [alertname=Outage], target_matchers: [alertname=Slow]}]
+receivers:
+  - {name: on-call, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: broken, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: spare, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: nobody}
+";
+
+fn ask(site: &mut Site, what: &str, from: u64, until: u64) -> Value {
+    let uri = format!("/carillon/{what}?since={}&until={}", time(from), time(until));
+    site.ok(*site.running().last().unwrap(), "GET", &uri, &Value::Null)
+}
+
+fn of_kind<'t>(timeline: &'t Value, kind: &str) -> Vec<&'t Value> {
+    timeline["events"].as_array().unwrap().iter().filter(|event| event["kind"] == kind).collect()
+}
+
+fn each_untold_firing_is_named_with_its_cause(nodes: usize) {
+    let mut site = Site::new(nodes, ROUTES);
+    site.fail("broken", Failure::Status401);
+    site.silence("OPS-1", HOUR);
+    let lasting = ["Disk/a", "Night/a", "Noise/a", "Outage/a", "Refused/a", "Slow/a"];
+    site.until(5);
+    for alert in lasting.into_iter().chain(["Blip/a"]) {
+        site.fire(alert);
+    }
+    site.until(10);
+    site.resolve("Blip/a");
+    site.until(110);
+    for alert in lasting {
+        site.resolve(alert);
+    }
+    site.until(300);
+
+    let timeline = ask(&mut site, "timeline", 0, 300);
+    let untold = timeline["untold"].as_array().unwrap();
+    let causes = Vec::from_iter(untold.iter().map(|it| json!([it["labels"]["alertname"], it["cause"], it["author"]])));
+    let expected = json!([
+        ["Blip", "ended before flush", null],
+        ["Disk", "silence", "minh"],
+        ["Night", "time interval", null],
+        ["Noise", "no integration", null],
+        ["Refused", "failing receiver", null],
+        ["Slow", "inhibition", null],
+    ]);
+    assert_eq!(json!(causes), expected, "{timeline:#}");
+
+    let summary = timeline["summary"].as_array().unwrap();
+    let told = Vec::from_iter(summary.iter().filter(|name| name["receiver"] == "on-call"));
+    assert_eq!((summary.len(), told.len(), &told[0]["alertname"]), (7, 1, &json!("Outage")));
+    assert_eq!((second(&told[0]["firstFiredAt"]), second(&told[0]["notifiedAt"])), (5, site.sent("on-call")[0].at));
+
+    let report = ask(&mut site, "report", 0, 300);
+    assert_eq!((&report["untold"], &report["idleReceivers"]), (&timeline["untold"], &json!(["broken", "spare"])));
+    for uri in ["/timeline", "/report", "/report?format=shift"] {
+        let page = site.page(0, uri);
+        assert!(page.contains("Nobody was told of 6 firings") && page.contains("which has no integration"), "{page}");
+    }
+}
+
+fn a_period_has_the_attempts_and_the_error_of_that_period(nodes: usize) {
+    let mut site = Site::new(nodes, PLAIN);
+    site.fail("on-call", Failure::Status401);
+    site.fire("Disk/a");
+    site.until(80);
+    site.fail("on-call", Failure::Status500);
+    site.until(400);
+
+    for (from, until, error) in [(0, 79, "401"), (85, 200, "500"), (200, 400, "500")] {
+        let timeline = ask(&mut site, "timeline", from, until);
+        let failed = of_kind(&timeline, "failed");
+        assert!(failed.iter().all(|line| line["error"].as_str().unwrap().contains(error)), "{timeline:#}");
+
+        let attempts: u64 = failed.iter().map(|line| line["attempts"].as_u64().unwrap()).sum();
+        assert!(attempts > 0);
+        assert_eq!(ask(&mut site, "report", from, until)["total"]["failedAttempts"], attempts, "{timeline:#}");
+    }
+}
+
+fn an_end_that_ends_nothing_is_no_firing(nodes: usize) {
+    let mut site = Site::new(nodes, PLAIN);
+    site.post_alerts(&json!([{"labels": labels("Job/a")}]));
+    for at in [50, 200, 350] {
+        site.until(at);
+        site.post_alerts(&json!([{"labels": labels("Job/a"), "endsAt": time(at)}]));
+    }
+    site.until(351);
+
+    let timeline = ask(&mut site, "timeline", 0, 351);
+    let times = |kind| Vec::from_iter(of_kind(&timeline, kind).iter().map(|line| second(&line["at"])));
+    assert_eq!((times("fired"), times("resolved")), (vec![0], vec![50]), "{timeline:#}");
+}
+
+#[test]
+fn one_silence_that_mutes_many_alerts_is_one_line_and_its_edit_says_what_changed() {
+    let mut site = Site::new(1, PLAIN);
+    let id = site.silence("OPS-1", HOUR);
+    for (index, alert) in ["Disk/a", "Disk/b", "Disk/c"].into_iter().enumerate() {
+        site.until(100 * index as u64);
+        site.fire(alert);
+    }
+    site.until(300);
+    let mut silence = site.ok(0, "GET", &format!("/silence/{}", id.as_str().unwrap()), &Value::Null);
+    silence["comment"] = json!("OPS-2\n\u{202e}");
+    site.post_silence(&silence);
+    site.until(310);
+
+    let timeline = ask(&mut site, "timeline", 0, 310);
+    assert_eq!(Vec::from_iter(of_kind(&timeline, "muted").iter().map(|line| &line["alertCount"])), [3]);
+    let edit = of_kind(&timeline, "silence")[1]["text"].as_str().unwrap();
+    assert!(edit.contains("edited (by whom is not known)") && !edit.contains("minh"), "{edit}");
+    assert!(edit.ends_with(r#"comment changed from "OPS-1" to "OPS-2\n\u202e""#), "{edit}");
+}
+
+#[test]
+fn what_the_record_lacks_is_not_called_untold() {
+    let mut site = Site::new(1, PLAIN);
+    let alerts = |end| {
+        let alert = |n| json!({"labels": labels(&format!("Disk/{n}")), "startsAt": time(0), "endsAt": time(end)});
+        Value::from_iter((0..300).map(alert))
+    };
+    site.post_alerts(&alerts(60));
+    let before_the_record = (moment(0) - TimeDelta::hours(1), moment(0) - TimeDelta::minutes(5));
+    site.post_alerts(
+        &json!([{"labels": labels("Old/a"), "startsAt": before_the_record.0, "endsAt": before_the_record.1}]),
+    );
+    site.until(200);
+
+    let page = site.page(0, "/timeline");
+    assert!(page.contains("Whether anybody was told of 44 firings is not known"), "{page}");
+    assert_eq!(site.ok(0, "GET", "/carillon/report?since=3h&until=2h", &Value::Null)["idleReceivers"], json!([]));
+}
