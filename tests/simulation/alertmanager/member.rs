@@ -157,7 +157,7 @@ impl Alertmanager {
     }
 
     async fn exchange_regularly(self: Arc<Self>) {
-        for round in 1_u64.. {
+        for round in 1..=u64::MAX {
             let live = self.live();
             for peer in &self.cluster().peers {
                 if !live.contains(peer) {
