@@ -108,7 +108,8 @@ fn add(all: &mut Vec<Firing>, post: &Post) {
     }
 
     last.posted_start = last.posted_start.min(start);
-    if earlier.last().is_none_or(|before| before.end.until <= start) {
+    // Of a firing that was over when it was first posted, the first post gives the start.
+    if !last.was_never_held() && earlier.last().is_none_or(|before| before.end.until <= start) {
         last.start = last.start.min(start);
     }
 }

@@ -66,7 +66,7 @@ pub struct Truth<'c> {
     pub firings: Vec<Firing>,
     pub requests: &'c [Request],
     pub fault: Option<Fault>,
-    /// A node was killed or is down, and the answer says that it is incomplete.
+    /// A node was killed or is down, or the only node was stopped, and the answer says that it is incomplete.
     pub may_lack: bool,
 }
 
@@ -75,7 +75,7 @@ impl<'c> Truth<'c> {
         let Answer { question, asked, .. } = *answer;
         let fault = course.fault.filter(|fault| fault.down.from <= asked.until);
         let has_gaps = answer.body["gaps"].as_array().is_some_and(|gaps| !gaps.is_empty());
-        let is_down = |fault: Fault| course.life.nodes > 1 && asked.from < fault.down.until + REJOINED;
+        let is_down = |fault: Fault| course.life.nodes == 1 || asked.from < fault.down.until + REJOINED;
 
         Truth {
             course,
@@ -178,7 +178,24 @@ impl<'c> Truth<'c> {
             self.firings_of(alert).any(|firing| is_lost(firing, fault))
                 || self.course.posts.iter().any(|post| is_last_without_times(post, fault))
         };
-        self.firings_of(alert).any(|firing| firing.is_tied) || (self.may_lack && self.fault.is_some_and(is_harmed_by))
+        // The only node cannot tell a sender that was silent from one whose posts it has missed.
+        let goes_on_after_absence = |firing: &Firing| {
+            let away = self.standstill().unwrap_or(Span::EMPTY);
+            let is_posted = self
+                .course
+                .posts
+                .iter()
+                .any(|post| post.alert == alert && post.at >= firing.end.from && away.has(post.at));
+            !firing.is_resolved && away.has(firing.end.from) && is_posted
+        };
+        // The posts lack an end that the sender gave while the only node was down.
+        let has_begun_anew_while_down = |firing: &Firing| {
+            let down = self.fault.filter(|_| self.course.life.nodes == 1).map_or(Span::EMPTY, |fault| fault.down);
+            let is_anew = |post: &Post| post.alert == alert && post.starts_at.is_some_and(|start| down.has(start));
+            firing.held.has(down.from) && firing.held.has(down.until) && self.course.posts.iter().any(is_anew)
+        };
+        self.firings_of(alert).any(|it| it.is_tied || goes_on_after_absence(it) || has_begun_anew_while_down(it))
+            || (self.may_lack && self.fault.is_some_and(is_harmed_by))
     }
 
     /// Whether the fault came while the alert fired, or before the retries of its last flush were over.
@@ -232,6 +249,12 @@ impl<'c> Truth<'c> {
                 possible.until += HOLD;
             }
             all.push(Cover { kind: "inhibition", name: source.alert.fingerprint(), possible, sure });
+
+            // A node that starts does not know whether it has missed the posts of a source that has expired.
+            if let Some(fault) = self.fault.filter(|fault| !source.is_resolved && source.held.until < fault.down.from) {
+                let possible = Span::new(fault.down.until, fault.down.until + GRACE);
+                all.push(Cover { kind: "inhibition", name: source.alert.fingerprint(), possible, sure: Span::EMPTY });
+            }
         }
 
         if let Some(quiet) = self.course.life.quiet.filter(|_| receiver == CHAT) {
@@ -246,7 +269,10 @@ impl<'c> Truth<'c> {
     pub fn was_in(&self, firing: &Firing, request: &Request) -> bool {
         let Some(mention) = request.mention(firing.alert).filter(|mention| mention.fires) else { return false };
         let may_be_meant = |one: &&Firing| {
-            !one.was_never_held() && one.held.from <= request.at && one.posted_start <= mention.starts_at + TOLERANCE
+            // A retry has the times of the last post, even if that firing was over when it was posted.
+            (!one.was_never_held() || one.posted_start == mention.starts_at)
+                && one.held.from <= request.at
+                && one.posted_start <= mention.starts_at + TOLERANCE
         };
         self.firings_of(firing.alert).rfind(may_be_meant).is_some_and(|meant| std::ptr::eq(meant, firing))
     }

@@ -51,9 +51,11 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// When its events began. Those of a folded line are in one minute.
+    /// When its events began. Those of a folded line are in one minute, unless they are the mutes of one silence.
     pub fn begins(&self) -> Span {
-        Span::new(self.at, if self.count > 1 { (self.at / MINUTE + 1) * MINUTE } else { self.at })
+        let is_of_silence = self.json["mutedBy"]["kind"] == "silence";
+        let latest = self.last().filter(|_| is_of_silence).unwrap_or((self.at / MINUTE + 1) * MINUTE);
+        Span::new(self.at, if self.count > 1 { latest } else { self.at })
     }
 
     pub fn is_at(&self, when: Span) -> bool {

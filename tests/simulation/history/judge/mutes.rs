@@ -7,7 +7,7 @@ use super::{
 use crate::history::{
     alerts::{Alert, NOBODY},
     firings::Firing,
-    span::{Ms, Span},
+    span::{MINUTE, Ms, Span},
     truth::{Cover, TOLERANCE, TURNS, Truth},
 };
 
@@ -68,11 +68,17 @@ fn causes(truth: &Truth<'_>, line: &Line<'_>, alert: Alert) -> Vec<Cover> {
     receivers.flat_map(|receiver| truth.covers(alert, receiver)).filter(|cover| is_cause(line, cover)).collect()
 }
 
-/// The time in which the flush of one end of a line may lie. At an edge of the period, it may lie beyond.
+/// The time in which the flush of one end of a line may lie. At an edge of the period, it may lie beyond. A retry
+/// leaves out what its flush found muted.
 fn flush_of(truth: &Truth<'_>, at: Span) -> Span {
     let is_clipped = at.from <= truth.period.from + TOLERANCE
         || truth.question.until.is_some_and(|until| (at.until - until).abs() <= TOLERANCE);
-    Span::new(at.from - if is_clipped { truth.flush_within() } else { TURNS }, at.until + TURNS)
+    let is_retry = truth.requests.iter().any(|retry| {
+        let before = Span::new(retry.at - 2 * MINUTE, retry.at - 1);
+        at.widened(TOLERANCE).has(retry.at)
+            && truth.requests.iter().any(|it| it.receiver == retry.receiver && !it.is_accepted() && before.has(it.at))
+    });
+    Span::new(at.from - if is_clipped || is_retry { truth.flush_within() } else { TURNS }, at.until + TURNS)
 }
 
 fn is_true(truth: &Truth<'_>, line: &Line<'_>) -> bool {
@@ -88,6 +94,7 @@ fn is_true(truth: &Truth<'_>, line: &Line<'_>) -> bool {
 
     truth.period.widened(TOLERANCE).has_all_of(Span::new(line.at, line.last().unwrap_or(line.at)))
         && line.alerts.iter().all(|alert| was_muted(*alert, line.begins()))
+        && line.alerts.iter().any(|alert| was_muted(*alert, Span::at(line.at)))
         && line.last().is_none_or(|last| line.alerts.iter().any(|alert| was_muted(*alert, Span::at(last))))
         && line.receivers.iter().all(|receiver| line.alerts.iter().any(|alert| alert.receivers().contains(receiver)))
         && names(line).all(is_cover)

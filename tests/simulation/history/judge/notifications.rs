@@ -23,7 +23,12 @@ pub fn check(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
     found.invented.into_iter().for_each(|line| verdict.wrong(Harm::NotificationInvented, line));
     for (request, line) in found.pairs {
         // Only the node that sent a message knows exactly what it had.
-        if line.count == 1 && request.receiver != FALLBACK && line.alerts != truth.shown_in(request) {
+        // Two messages within a second may have been paired crosswise.
+        let is_told = |it: &Request| it.is_accepted() && fits(it, line) && line.alerts == truth.shown_in(it);
+        let is_listed =
+            |it: &Line<'_>| it.kind == "notified" && fits(request, it) && it.alerts == truth.shown_in(request);
+        let is_right = truth.requests.iter().any(is_told) && lines.iter().any(is_listed);
+        if line.count == 1 && request.receiver != FALLBACK && !is_right {
             verdict.lacks(Harm::WrongAlerts, (line, request));
         }
     }

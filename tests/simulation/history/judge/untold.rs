@@ -131,7 +131,10 @@ fn causes(truth: &Truth<'_>, firing: &Firing) -> Vec<&'static str> {
         let others = [
             ("no integration", receiver == NOBODY),
             ("ended before flush", truth.has_ended(firing) > Belongs::No && !was_flushed),
-            ("failing receiver", has_failed && !firing.was_never_held()),
+            (
+                "failing receiver",
+                has_failed && (!firing.was_never_held() || requests().any(|it| truth.was_in(firing, it))),
+            ),
             ("max_alerts", was_cut),
         ];
         all.extend(others.into_iter().filter(|(_, is_true)| *is_true).map(|(cause, _)| cause));
