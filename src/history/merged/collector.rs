@@ -303,8 +303,7 @@ impl Collector {
             // An alert that expires and goes on between two flushes looks the same at both.
             let repeated =
                 timeline.firings[first + 1..].iter().take_while(|it| decision.count > 1 && it.learned <= decision.last);
-            let last = first + repeated.count();
-            for index in first..=last {
+            for index in first..=first + repeated.count() {
                 let firing = &mut timeline.firings[index];
                 // After a restart, a flush has only what the disk had.
                 let is_live = || !self.history.coverage.has_start_between(firing.last_seen, decision.at);
@@ -315,9 +314,8 @@ impl Collector {
 
                 timeline.fates[index].add(fate.clone());
                 let from = if is_repeated_in(firing) { firing.learned } else { decision.at };
-                // Of two flushes, the second has seen a later firing.
-                let is_seen_once = decision.count == 2 && index == first && index < last;
-                spans.push((firing.start, from, if is_seen_once { from } else { decision.last }));
+                let last = firing.end.map_or(decision.last, |end| last_flush_by(decision, end).max(from));
+                spans.push((firing.start, from, last));
             }
         } else if is_in_period && let Some(start) = self.infer(decision, alert, fate) {
             spans.push((start, decision.at, decision.last));
@@ -582,6 +580,16 @@ impl Collector {
         }
         history
     }
+}
+
+/// Returns the time of the last flush up to `end` among those that `decision` counts, which come at equal intervals.
+fn last_flush_by(decision: &Decision, end: Time) -> Time {
+    let intervals = i32::try_from(decision.count.saturating_sub(1)).unwrap_or(i32::MAX).max(1);
+    let interval = (decision.last - decision.at) / intervals;
+    if decision.attempt.is_some() || interval.num_milliseconds() <= 0 || !(decision.at..decision.last).contains(&end) {
+        return decision.last;
+    }
+    end - TimeDelta::milliseconds((end - decision.at).num_milliseconds() % interval.num_milliseconds())
 }
 
 fn sender(decision: &Decision) -> &Arc<str> {
