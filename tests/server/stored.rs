@@ -16,7 +16,7 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 9] = [
+const SCRIPTED: [(&str, i64); 10] = [
     ("format-6-36bad68", 1_798_728_554),
     ("format-7", 1_798_728_554),
     ("format-7-b6f6bc94", 1_798_807_708),
@@ -26,6 +26,7 @@ const SCRIPTED: [(&str, i64); 9] = [
     ("format-7-3479bf7f", 1_799_140_100),
     ("format-7-4f811220", 1_799_212_178),
     ("format-7-0.10.0", 1_799_404_121),
+    ("format-7-0.11.0", 1_799_441_344),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -148,6 +149,7 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
         ("format-7-3479bf7f", Some("Surplus")),
         ("format-7-4f811220", Some("Surplus")),
         ("format-7-0.10.0", Some("Surplus")),
+        ("format-7-0.11.0", Some("Surplus")),
     ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
@@ -188,6 +190,21 @@ fn a_log_without_records_of_firings_gives_them_as_inferred() {
     {
         assert!(text.contains(words), "no {words:?} in {text}");
     }
+}
+
+#[test]
+fn recorded_firings_are_told_without_the_decisions() {
+    let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    let decisions = dir.path().join("data/decisions");
+    copy("format-7-0.11.0/decisions", &decisions);
+    fs::remove_file(decisions.join("0000000001-1799441333286")).unwrap();
+    let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+
+    let text = server.text("/api/v2/carillon/timeline?since=2027-01-08T00:00:00Z&format=text");
+    for alert in ["Firing", "Over", "Refused", "Surplus"] {
+        assert!(text.lines().any(|line| line.contains("  fired  ") && line.ends_with(alert)), "{text}");
+    }
+    assert!(text.contains("  resolved  Over"), "{text}");
 }
 
 #[test]
