@@ -151,3 +151,19 @@ fn what_the_record_lacks_is_not_called_untold() {
     assert!(page.contains("Whether anybody was told of 44 firings is not known"), "{page}");
     assert_eq!(site.ok(0, "GET", "/carillon/report?since=3h&until=2h", &Value::Null)["idleReceivers"], json!([]));
 }
+
+#[test]
+fn without_send_resolved_a_failed_attempt_has_no_resolved_alert() {
+    let mut site = Site::new(1, &PLAIN.replace("1/'}", "1/', send_resolved: false}"));
+    site.fire("Disk/a");
+    site.until(40);
+    site.fail("on-call", Failure::Status500);
+    site.resolve("Disk/a");
+    site.fire("Disk/b");
+    site.until(120);
+
+    let timeline = ask(&mut site, "timeline", 0, 120);
+    let failed = of_kind(&timeline, "failed");
+    assert_eq!((failed.len(), &failed[0]["alertCount"]), (1, &json!(1)), "{timeline:#}");
+    assert_eq!(failed[0]["alerts"][0]["labels"], labels("Disk/b"));
+}
