@@ -193,18 +193,16 @@ fn a_log_without_records_of_firings_gives_them_as_inferred() {
 }
 
 #[test]
-fn recorded_firings_are_told_without_the_decisions() {
+fn recorded_firings_are_told_and_not_inferred() {
     let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
-    let decisions = dir.path().join("data/decisions");
-    copy("format-7-0.11.0/decisions", &decisions);
-    fs::remove_file(decisions.join("0000000001-1799441333286")).unwrap();
+    copy("format-7-0.11.0/decisions", &dir.path().join("data/decisions"));
     let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
 
     let text = server.text("/api/v2/carillon/timeline?since=2027-01-08T00:00:00Z&format=text");
     for alert in ["Firing", "Over", "Refused", "Surplus"] {
         assert!(text.lines().any(|line| line.contains("  fired  ") && line.ends_with(alert)), "{text}");
     }
-    assert!(text.contains("  resolved  Over"), "{text}");
+    assert!(text.contains("  resolved  Over") && !text.contains("inferred"), "{text}");
 }
 
 #[test]
