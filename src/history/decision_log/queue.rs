@@ -4,7 +4,7 @@
 use super::{files::Share, frame, log::Log, wire::Dictionary};
 use crate::base::clock::Time;
 
-/// The largest size of a queue in bytes above which the writer does not wait for further records.
+/// The writer waits for no further records once a queue has this many bytes. A small log has a lower limit.
 pub const BATCH_BYTES: usize = 256 << 10;
 /// The size in bytes of unwritten records that indicates a burst. At this size, the queue's buffer grows to
 /// [`SPARE_MAX`] bytes in one step.
