@@ -12,7 +12,7 @@ use super::{error::CtlError, terminal};
 use crate::{
     alert::{
         Labels,
-        matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_with_notice},
+        matcher::{MatchOp, Matcher, MatcherError, ParseMode, parse_matcher, parse_matchers, parse_with_notice},
     },
     base::{clock::delta, encoding::text_of},
     go::text::{parse_prometheus_duration, quote},
@@ -30,6 +30,23 @@ pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
         *first = format!("alertname={}", quote(first));
     }
     args
+}
+
+/// Parses the arguments that select alerts of the past: one list of matchers in braces, or single matchers, of which the
+/// first may be an alert's name.
+///
+/// # Errors
+/// An argument is not a matcher, or has an invalid regular expression.
+pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, MatcherError> {
+    match args {
+        [braced] if braced.starts_with('{') => parse_matchers(mode, braced),
+        [first, ..]
+            if let Err(error @ (MatcherError::Regex(_) | MatcherError::Create(_))) = parse_matcher(mode, first) =>
+        {
+            Err(error)
+        }
+        _ => matchers(mode, &with_alertname(mode, args)),
+    }
 }
 
 /// Warns of the matchers in `args` that the classic and the UTF-8 parser read differently. Each warning is printed
@@ -125,6 +142,16 @@ mod tests {
         assert_eq!(named(&["cpu", "a=b"]), ["alertname=\"cpu\"", "a=b"]);
         assert_eq!(named(&["a=b", "cpu"]), ["a=b", "cpu"]);
         assert!(named(&[]).is_empty());
+    }
+
+    #[test]
+    fn a_selector_takes_braces_and_refuses_a_broken_expression() {
+        for mode in [ParseMode::Fallback, ParseMode::Classic] {
+            let count = |args: &[&str]| selector(mode, &list(args)).map(|matchers| matchers.len()).ok();
+            assert_eq!(count(&["{a=\"b\", c=~\"d\"}"]), Some(2));
+            assert_eq!(count(&["Disk full!", "a=b"]), Some(2));
+            assert_eq!(count(&["a=~("]), None);
+        }
     }
 
     #[test]

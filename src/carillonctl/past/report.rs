@@ -67,7 +67,7 @@ pub async fn run(args: &ReportArgs, context: &Context, out: &mut dyn Write) -> R
 /// Returns the query parameters that select the alerts and receivers of the report, and say how they are counted.
 fn selection(args: &ReportArgs, options: &ReportOptions, context: &Context) -> Result<Vec<QueryParam>, CtlError> {
     let period = &args.period;
-    let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, &args.matchers))?;
+    let matchers = parse::selector(context.mode, &args.matchers)?;
 
     let mut query: Vec<QueryParam> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));

@@ -4,7 +4,6 @@ use std::io::Write;
 
 use super::period::{bounds, zone};
 use crate::{
-    alert::matcher::parse_matchers,
     carillonctl::{args::Output, context::Context, error::CtlError, parse, server::QueryParam},
     history::merged::report::ReportOptions,
 };
@@ -41,10 +40,7 @@ pub async fn run(args: &TimelineArgs, context: &Context, out: &mut dyn Write) ->
     let tz = read.map_err(|(_, why)| CtlError::Text(format!("--time-zone: {why}")))?.zone;
     let format = if context.globals.output == Output::Json { "json" } else { "text" };
 
-    let matchers = match args.matchers.as_slice() {
-        [braced] if braced.starts_with('{') => parse_matchers(context.mode, braced)?,
-        each => parse::matchers(context.mode, &parse::with_alertname(context.mode, each))?,
-    };
+    let matchers = parse::selector(context.mode, &args.matchers)?;
     let mut query: Vec<QueryParam> = matchers.iter().map(|matcher| ("filter", matcher.to_string())).collect();
     query.extend(args.receiver.clone().map(|receiver| ("receiver", receiver)));
     query.extend(bounds(args.since.as_ref(), args.until.as_ref(), context.clock.now(), tz)?);

@@ -93,7 +93,7 @@ pub async fn run(args: &WhyArgs, context: &Context, out: &mut dyn Write) -> Resu
     let alerts = match args.matchers.as_slice() {
         [one] if is_fingerprint(one) => BTreeMap::from([(one.clone(), Labels::default())]),
         matchers => {
-            let matchers = parse::matchers(context.mode, &parse::with_alertname(context.mode, matchers))?;
+            let matchers = parse::selector(context.mode, matchers)?;
             match find(&server, period.clone(), &query, &matchers).await {
                 Err(CtlError::NoAlert { text, .. }) => {
                     let known = candidates(&server.for_hints(), period, &matchers).await;
@@ -261,14 +261,14 @@ async fn recorded(
 }
 
 async fn unrecorded(server: &Server, query: &[QueryParam]) -> Result<BTreeMap<String, Labels>, CtlError> {
-    #[derive(Default, Deserialize)]
+    #[derive(Deserialize)]
     struct Found {
         ended: BTreeMap<String, BTreeMap<String, String>>,
         dropped: Vec<String>,
     }
 
-    // An older server answers with HTML, which counts as no match.
-    let Found { ended, dropped } = serde_json::from_str(&server.fetch_text("/why", query).await?).unwrap_or_default();
+    let text = server.fetch_text("/why", query).await?;
+    let Found { ended, dropped } = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();
         return Err(CtlError::NoAlert { text: dropped.iter().fold(text, |text, line| text + "\n" + line), hint: None });
