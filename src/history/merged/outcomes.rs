@@ -10,7 +10,7 @@ use super::{
     words::{Words, alertname, destination, some_of, word},
 };
 use crate::{
-    alert::{Fingerprint, Labels, severity::Level},
+    alert::{Fingerprint, Labels, own::is_undelivered_alarm, severity::Level},
     base::clock::Time,
     history::decision_log::Muted,
     state::silence::Silence,
@@ -155,7 +155,7 @@ impl Untold {
 }
 
 /// Returns why nobody was told of the firing with this `index`. Returns `None` if somebody was, or if it only waits for
-/// its first flush.
+/// its first flush, or if it is a fallback's alarm whose `group_wait` has absorbed a short failure.
 fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize) -> Option<Cause<'h>> {
     let (firing, fate) = (timeline.firings.get(index)?, timeline.fates.get(index)?);
     let hindered = fate.hindrance.as_ref().map(|(at, hindrance)| Cause::Hindered(*at, hindrance));
@@ -183,6 +183,7 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
         Some(Cause::Hindered(_, Hindrance::Interrupted)) => not_known,
         Some(Cause::Hindered(_, Hindrance::BackOff(_))) if firing.is_running => None,
         Some(_) => hindered,
+        None if is_undelivered_alarm(&timeline.labels) => None,
         None if firing.end.is_some() && history.has_all_of(firing) && !history.large_groups.iter().any(is_in) => {
             Some(Cause::EndedBeforeFlush)
         }
