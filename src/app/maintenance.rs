@@ -114,6 +114,7 @@ impl Maintenance {
             tasks.spawn(lasting("pauses", janitor.alerts.pauses().clone().keep_beating()));
         }
         tasks.spawn(lasting("on-call sweep", Arc::clone(&janitor.sweeper).run()));
+        tasks.spawn(lasting("expiries", opened.decisions.clone().keep_recording_expiries()));
 
         let worker = Arc::clone(janitor);
         tasks.spawn(every(options.alerts_gc_interval, move || {

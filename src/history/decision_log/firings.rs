@@ -3,7 +3,7 @@
 //! The record of an end has the start too, and a running firing is taken from the alert store at each question. So
 //! whatever fired in a period is found from the period's start on, and no reader has to search further back.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
@@ -27,6 +27,10 @@ pub type RoutesOf = Arc<dyn Fn(Fingerprint, &Labels) -> Routed + Send + Sync>;
 const PRESENT_IDS: u64 = 3 << 60;
 /// The number of firings after which the writer is told of them, so that it keeps up with a large post.
 const AT_ONCE: usize = 256;
+/// The bounds of the time between two searches for expired alerts. A search knows nothing of later posts, but few
+/// alerts expire within a minute of their post.
+const EXPIRY_WAIT_MIN: Duration = Duration::from_secs(1);
+const EXPIRY_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// The firings that have no stored end, as records for one search, highest id first.
 pub(super) struct Present {
@@ -82,6 +86,21 @@ impl Decisions {
     pub fn record_firings(&self) {
         if let Some(inner) = &self.0 {
             inner.record_firings();
+        }
+    }
+
+    /// Records each expiry when it happens, and never returns. Most posts are not written to disk, so after a kill
+    /// nobody could tell when an alert has expired.
+    pub async fn keep_recording_expiries(self) {
+        let Some(inner) = self.0.filter(|inner| inner.sink.get().is_none()) else {
+            return std::future::pending().await;
+        };
+        let mut since = inner.opened_at;
+        loop {
+            let now = inner.clock.now();
+            let next = inner.record_expiries(Some(since), now).and_then(|end| (end - now).to_std().ok());
+            since = now;
+            tokio::time::sleep(next.unwrap_or(EXPIRY_WAIT_MAX).clamp(EXPIRY_WAIT_MIN, EXPIRY_WAIT_MAX)).await;
         }
     }
 }
@@ -154,21 +173,33 @@ impl Inner {
         }
     }
 
+    /// Records the expiries after `since` of the alerts in the store. Returns when the next alert will expire.
+    fn record_expiries(&self, since: Option<Time>, now: Time) -> Option<Time> {
+        let alerts = self.alerts.get()?;
+        // After a pause of the process, this marks the alerts whose posts it may have missed.
+        let _ = alerts.post_gaps();
+
+        let (mut expired, next) = alerts.expired(since, now);
+        if !expired.is_empty() {
+            expired.sort_unstable_by_key(|entry| entry.fingerprint());
+            let routes = self.routes.lock();
+            // The starts of these firings may still be among the store's notes.
+            let mut notes = alerts.take_firing_notes();
+            let present = expired.iter().filter_map(|entry| alerts.present_firing(entry, now));
+            notes.extend(present.filter(|note| note.stage.end().is_some()));
+            self.push_firings(&notes, routes.as_ref()?);
+        }
+        next
+    }
+
     /// Records the expiries that the store has not noted yet, and that the node stops in good order.
     pub(super) fn close_firings(&self) {
-        let Some(alerts) = self.alerts.get() else { return };
-        self.record_firings();
-
-        let now = self.clock.now();
-        let mut expired = alerts.snapshot();
-        expired.retain(|entry| entry.lock().has_expired(now));
-        expired.sort_unstable_by_key(|entry| entry.fingerprint());
-        let notes = expired.iter().filter_map(|entry| alerts.present_firing(entry, now));
-        let notes = Vec::from_iter(notes.filter(|note| note.stage.end().is_some()));
-
-        if let Some(routes) = self.routes.lock().as_ref() {
-            self.push_firings(&notes, routes);
+        if self.alerts.get().is_none() {
+            return;
         }
+
+        self.record_firings();
+        self.record_expiries(None, self.clock.now());
         self.push_loss();
         *self.is_closed.lock() = true;
         self.push_stop();

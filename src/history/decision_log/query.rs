@@ -6,6 +6,7 @@ use std::{
 };
 
 use super::{
+    BreakCause,
     model::{Decision, Outcome},
     repeats::Repeat,
     wire::{DecisionMessage, Records},
@@ -134,11 +135,13 @@ impl Query {
         if message.is_of_silence() {
             return self.silences && is_late_enough;
         }
-        if message.interruption().is_some() {
-            return self.firings && is_late_enough;
-        }
 
         let beyond = self.beyond.as_ref().filter(|beyond| beyond.since <= message.last());
+        if let Some(it) = message.interruption() {
+            // A restart before the period decides what the flushes after it prove about a firing.
+            return self.firings && (is_late_enough || (beyond.is_some() && it.cause != BreakCause::Departure));
+        }
+
         let is_beyond = || beyond.is_some_and(|it| message.has_more() || message.alerts().any(|alert| it.has(alert)));
         if let Some(receivers) = message.receivers_of_firing() {
             let is_in_period = is_late_enough && self.until.is_none_or(|until| message.may_fire_by(until));

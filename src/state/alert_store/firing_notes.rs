@@ -1,6 +1,7 @@
 //! Notes when a firing of an alert begins and ends on this node, for the history. Nothing that is sent depends on it.
 //!
 //! An expiry changes nothing in the store. So it is noted when the alert is next changed or removed, with its own time.
+//! The decision log also looks for expiries, since a kill may come first.
 
 use super::tombstones::Tombstones;
 use crate::{
@@ -187,7 +188,9 @@ impl FiringNotes {
                 if matches!(stage, FiringStage::Posted(_) | FiringStage::Heard(_)) {
                     return;
                 }
-                (stage.end().map(|at| PastEnd { at, is_explicit: false }), Some(times.updated_at))
+                // After a kill, the time of the expiry is not known. That it has expired is, once the grace is over.
+                let end = stage.end().or(times.passed_end(now).filter(|_| !is_in_doubt));
+                (end.map(|at| PastEnd { at, is_explicit: false }), Some(times.updated_at))
             }
         };
 
@@ -203,8 +206,9 @@ impl FiringNotes {
         };
         let (start, end) = post.map_or((after.start, after.end), |post| (post.starts_at, Some(post.ends_at)));
         if let Some(end) = end.filter(|end| is_new && start < *end) {
+            self.resumed.remove(&entry.fingerprint());
             let note = self.note(entry, &after, FiringStage::Over(end));
-            self.pending.push(FiringNote { start, learned: end, sequel: None, ..note });
+            self.pending.push(FiringNote { start, learned: end, ..note });
         }
     }
 
@@ -267,8 +271,9 @@ impl FiringNotes {
     }
 
     fn end(&mut self, entry: &Entry, mut times: Times, after: &Times, stage: FiringStage, now: Time) {
+        // The start of an end that is dated back says nothing about this firing.
         if let FiringStage::Posted(end) | FiringStage::Heard(end) = stage
-            && end > times.start
+            && after.end.min(Some(end)) > Some(times.start)
         {
             times.start = times.start.min(after.start);
         }

@@ -232,6 +232,20 @@ impl Alerts {
         (!alert.explicit).then(|| table.firings.present(entry, &alert, now))
     }
 
+    /// Returns the alerts that have expired after `since` and by `now`, and the time of the next expiry.
+    #[must_use]
+    pub fn expired(&self, since: Option<Time>, now: Time) -> (Vec<Arc<Entry>>, Option<Time>) {
+        let mut next: Option<Time> = None;
+        let mut entries = self.snapshot();
+        entries.retain(|entry| {
+            let alert = entry.lock();
+            let end = alert.ends_at.filter(|_| !alert.explicit);
+            next = next.into_iter().chain(end.filter(|end| *end > now)).min();
+            end > since && end <= Some(now)
+        });
+        (entries, next)
+    }
+
     /// Returns the limit of the memory budget in bytes (`--alerts.max-memory`).
     #[must_use]
     pub fn memory_max(&self) -> usize {

@@ -167,3 +167,100 @@ fn without_send_resolved_a_failed_attempt_has_no_resolved_alert() {
     assert_eq!((failed.len(), &failed[0]["alertCount"]), (1, &json!(1)), "{timeline:#}");
     assert_eq!(failed[0]["alerts"][0]["labels"], labels("Disk/b"));
 }
+
+fn firings_in(site: &mut Site, from: u64, until: u64) -> Vec<(String, u64)> {
+    let timeline = ask(site, "timeline", from, until);
+    let events = timeline["events"].as_array().unwrap().iter();
+    let events = events.map(|event| (event["kind"].as_str().unwrap().to_owned(), second(&event["at"])));
+    events.filter(|(kind, _)| ["fired", "firing", "resolved"].contains(&&**kind)).collect()
+}
+
+fn events<const N: usize>(events: [(&str, u64); N]) -> [(String, u64); N] {
+    events.map(|(kind, at)| (kind.to_owned(), at))
+}
+
+#[test]
+fn a_kill_loses_no_expiry_that_came_before_it() {
+    for goes_on_at in [420, 800] {
+        expires_before_a_kill(goes_on_at);
+    }
+}
+
+fn expires_before_a_kill(goes_on_at: u64) {
+    let mut site = Site::new(1, &PLAIN.replace("group_interval: 1m", "group_interval: 20m"));
+    for at in [0, 60, 120] {
+        site.until(at);
+        site.post_alert("Disk/a", 0, at + 240);
+    }
+    site.until(365);
+    site.kill_all();
+    site.start();
+    site.until(goes_on_at);
+    site.post_alert("Disk/a", 0, goes_on_at + 240);
+    site.until(goes_on_at + 10);
+
+    let found = firings_in(&mut site, 0, goes_on_at + 10);
+    assert_eq!(found, events([("fired", 0), ("resolved", 360), ("fired", goes_on_at)]));
+}
+
+#[test]
+fn flushes_after_a_kill_do_not_carry_a_firing_into_a_later_period() {
+    let mut site = Site::new(1, PLAIN);
+    site.silence("OPS-1", HOUR);
+    site.post_alert("Disk/a", 0, 240);
+    site.until(100);
+    site.kill_all();
+    site.start();
+    site.until(700);
+
+    assert_eq!(firings_in(&mut site, 400, 700), []);
+}
+
+#[test]
+fn a_pairs_firing_that_is_first_posted_as_over_is_not_part_of_the_one_before() {
+    let mut site = Site::new(1, PLAIN);
+    for (at, start, end) in [(0, 0, 50), (70, 0, 120), (200, 180, 200), (201, 175, 440), (210, 175, 210)] {
+        site.until(at);
+        site.post_alert("Disk/a", start, end);
+    }
+    site.until(220);
+
+    let found = firings_in(&mut site, 0, 220);
+    assert_eq!(found[2..], events([("fired", 70), ("resolved", 120), ("fired", 175), ("resolved", 210)]));
+}
+
+#[test]
+fn an_end_that_is_dated_back_does_not_move_the_start() {
+    let mut site = Site::new(1, PLAIN);
+    site.until(100);
+    site.post_alerts(&json!([{"labels": labels("Job/a")}]));
+    site.until(105);
+    site.post_alerts(&json!([{"labels": labels("Job/a"), "endsAt": time(40)}]));
+    site.until(110);
+
+    assert_eq!(firings_in(&mut site, 0, 110), events([("fired", 100), ("resolved", 105)]));
+}
+
+#[test]
+fn an_alarm_that_the_fallbacks_wait_absorbs_is_not_called_untold() {
+    let mut site = Site::new(
+        1,
+        "
+route:
+  {receiver: on-call, group_by: [alertname], group_wait: 30s, group_interval: 1m, routes: [
+    {matchers: [alertname=NotificationUndelivered], receiver: spare, group_wait: 5m}]}
+receivers:
+  - {name: on-call, webhook_configs: [{url: 'http://127.0.0.1/'}]}
+  - {name: spare, webhook_configs: [{url: 'http://127.0.0.1/', send_resolved: false}]}
+",
+    );
+    site.fail("on-call", Failure::Status500);
+    site.fire("Disk/a");
+    site.until(70);
+    site.recover("on-call");
+    site.until(400);
+
+    let timeline = ask(&mut site, "timeline", 0, 400);
+    assert_eq!((of_kind(&timeline, "fired").len(), site.sent("spare").len()), (2, 0), "{timeline:#}");
+    assert_eq!(timeline["untold"], json!([]));
+}
