@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels},
-    base::{clock::Time, memory_plan::MemoryPlan},
+    base::{clock::Time, durations::NETWORK_DELAY, memory_plan::MemoryPlan},
     history::decision_log::{
         Alert, Answered, Beyond, BreakCause, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
     },
@@ -124,6 +124,12 @@ impl Collector {
     fn add_firing(&mut self, record: &Decision, note: &FiringNote, routed: &Routed) {
         if Some(note.learned) <= self.history.coverage.dropped_until {
             return;
+        }
+
+        // By a peer's clock, a post that came just before the question may come after it.
+        let latest = note.stage.end().unwrap_or(note.start);
+        if self.query.until.is_none() && latest - self.now <= NETWORK_DELAY {
+            self.history.until = self.history.until.max(latest);
         }
 
         let node = self.nodes.iter().position(|known| *known == record.node).unwrap_or_else(|| {

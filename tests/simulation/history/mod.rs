@@ -40,6 +40,14 @@ fn findings_of(seed: u64, is_told: bool) -> Vec<Finding> {
 }
 
 #[test]
+fn a_post_in_the_instant_of_a_question_or_of_a_fallbacks_message_is_told_truly() {
+    for seed in [845, 4312] {
+        let findings = std::thread::spawn(move || findings_of(seed, false)).join().unwrap();
+        assert!(findings.is_empty(), "CARILLON_SEED={seed} {}", findings[0]);
+    }
+}
+
+#[test]
 fn each_answer_about_the_past_is_true_and_whole() {
     let first = number("CARILLON_SEED");
     let count = number("CARILLON_SEEDS").unwrap_or(if first.is_some() { 1 } else { SEEDS });
