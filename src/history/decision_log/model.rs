@@ -461,6 +461,11 @@ pub struct Claim {
     pub phase: Phase,
 }
 
+impl Claim {
+    /// Stands for a peer whose name this node did not know, as right after its start.
+    pub const UNKNOWN_HOLDER: &str = "another node";
+}
+
 /// How far a peer has got with a notification that it has announced it will send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {

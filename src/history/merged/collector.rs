@@ -22,7 +22,7 @@ use crate::{
     alert::{Fingerprint, FingerprintMap, Labels},
     base::{clock::Time, durations::NETWORK_DELAY, memory_plan::MemoryPlan},
     history::decision_log::{
-        Alert, Answered, Beyond, BreakCause, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
+        Alert, Answered, Beyond, BreakCause, Claim, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
     },
     state::alert_store::{FiringNote, FiringStage},
 };
@@ -320,7 +320,7 @@ impl Collector {
 
                 timeline.fates[index].add(fate.clone());
                 let from = if is_repeated_in(firing) { firing.learned } else { decision.at };
-                let last = firing.end.map_or(decision.last, |end| last_flush_by(decision, end).max(from));
+                let last = firing.end.map_or(decision.last, |end| last_made_by(decision, end).max(from).min(end));
                 spans.push((firing.start, from, last));
             }
         } else if is_in_period && let Some(start) = self.infer(decision, alert, fate) {
@@ -559,6 +559,10 @@ impl Collector {
         let mut history = self.history;
         history.gaps.extend(self.silences.is_cut.then_some(Gap::ManySilences));
         history.silences = self.silences.finish();
+        // A peer's copy of a notification is left only if the sender's own record is missing.
+        if history.notifications.iter().all(|notified| &*notified.node != Claim::UNKNOWN_HOLDER) {
+            self.named.remove(Claim::UNKNOWN_HOLDER);
+        }
         history.note_missing_logs(nodes, self.named, &self.silent);
         history.notifications.retain(|notified| notified.at >= history.from);
 
@@ -588,11 +592,15 @@ impl Collector {
     }
 }
 
-/// Returns the time of the last flush up to `end` among those that `decision` counts, which come at equal intervals.
-fn last_flush_by(decision: &Decision, end: Time) -> Time {
+/// Returns when `decision` was last made up to `end`. Attempts have their times, and flushes come at equal intervals.
+fn last_made_by(decision: &Decision, end: Time) -> Time {
+    if decision.attempt.is_some() {
+        return decision.made_between(decision.at, end).map_or(decision.at, |(_, last, _)| last);
+    }
+
     let intervals = i32::try_from(decision.count.saturating_sub(1)).unwrap_or(i32::MAX).max(1);
     let interval = (decision.last - decision.at) / intervals;
-    if decision.attempt.is_some() || interval.num_milliseconds() <= 0 || !(decision.at..decision.last).contains(&end) {
+    if interval.num_milliseconds() <= 0 || !(decision.at..decision.last).contains(&end) {
         return decision.last;
     }
     end - TimeDelta::milliseconds((end - decision.at).num_milliseconds() % interval.num_milliseconds())

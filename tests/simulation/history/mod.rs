@@ -40,10 +40,17 @@ fn findings_of(seed: u64, is_told: bool) -> Vec<Finding> {
 }
 
 #[test]
-fn a_post_in_the_instant_of_a_question_or_of_a_fallbacks_message_is_told_truly() {
-    for seed in [845, 4312] {
+fn lives_with_a_rare_coincidence_are_told_truly() {
+    let lives = [
+        (845, "a peer takes a post in the instant of the question"),
+        (4312, "an alarm's list changes during the fallback's request"),
+        (4637, "an alert ends between two failed attempts that are only counted"),
+        (4817, "a node that has just started does not know the name of the sending peer"),
+        (6899, "a muted alert ends during the retries"),
+    ];
+    for (seed, what) in lives {
         let findings = std::thread::spawn(move || findings_of(seed, false)).join().unwrap();
-        assert!(findings.is_empty(), "CARILLON_SEED={seed} {}", findings[0]);
+        assert!(findings.is_empty(), "CARILLON_SEED={seed} {what}: {}", findings[0]);
     }
 }
 
