@@ -39,7 +39,9 @@ pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
 /// An argument is not a matcher, or has an invalid regular expression.
 pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, MatcherError> {
     match args {
-        [braced] if braced.starts_with('{') => parse_matchers(mode, braced),
+        [braced] if braced.starts_with('{') && (braced.ends_with('}') || braced.contains('=')) => {
+            parse_matchers(mode, braced)
+        }
         [first, ..]
             if let Err(error @ (MatcherError::Regex(_) | MatcherError::Create(_))) = parse_matcher(mode, first) =>
         {
@@ -150,6 +152,7 @@ mod tests {
             let count = |args: &[&str]| selector(mode, &list(args)).map(|matchers| matchers.len()).ok();
             assert_eq!(count(&["{a=\"b\", c=~\"d\"}"]), Some(2));
             assert_eq!(count(&["Disk full!", "a=b"]), Some(2));
+            assert_eq!(count(&["{x} y"]), Some(1));
             assert_eq!(count(&["a=~("]), None);
         }
     }
