@@ -92,6 +92,9 @@ impl Opened {
         let decisions = Decisions::open(limits, &name, store.disk(), clock, metrics, machine.writer);
         state.silences.set_recorder(decisions.silence_recorder());
         decisions.watch(&state.alerts);
+        if options.shadow.is_some() {
+            state.alerts.set_has_one_sender();
+        }
 
         let coordinator = options.cluster.as_ref().map(|cluster| {
             Coordinator::new(CoordinatorParts {

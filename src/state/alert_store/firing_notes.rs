@@ -130,6 +130,8 @@ pub(super) struct PastEnd {
 #[derive(Debug, Default)]
 pub(super) struct FiringNotes {
     is_on: bool,
+    /// Whether no pair posts to this node, so that each end is final.
+    pub has_one_sender: bool,
     /// When the node was last stopped in good order. It has seen the expiries up to then.
     stopped_at: Option<Time>,
     pending: Vec<FiringNote>,
@@ -257,7 +259,7 @@ impl FiringNotes {
     fn begin(&mut self, entry: &Entry, times: &Times, past_end: Option<PastEnd>) {
         let overlapped = past_end.filter(|past| times.start < past.at);
         // One Prometheus of a pair may still post a firing that the other one has ended. That is the same firing.
-        if overlapped.is_none_or(|past| !past.is_explicit || times.is_from_script) {
+        if overlapped.is_none_or(|past| !past.is_explicit || times.is_from_script || self.has_one_sender) {
             let posts = [times.accepted_at, times.updated_at];
             match overlapped.and_then(|past| posts.into_iter().find(|at| *at >= past.at)) {
                 Some(start) => {

@@ -207,6 +207,12 @@ impl Alerts {
         self.write().firings.switch_on(stopped_at);
     }
 
+    /// Tells the store that all posts come from one sender, as in a shadow. A post after an end then begins a new firing
+    /// in the history, even if it has the old start.
+    pub fn set_has_one_sender(&self) {
+        self.write().firings.has_one_sender = true;
+    }
+
     /// Tells the store that `alert` fired anew at `start`, before the node's restart, although its sender gives an
     /// earlier start.
     pub fn resume_firing(&self, alert: Fingerprint, start: Time) {

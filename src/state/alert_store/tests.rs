@@ -60,6 +60,23 @@ fn a_refresh_is_counted_and_moves_the_shared_entry() {
 }
 
 #[test]
+fn a_post_with_the_old_start_after_an_end_is_a_new_firing_only_without_a_pair() {
+    for (has_one_sender, start) in [(false, 5), (true, 50)] {
+        let alerts = store(0);
+        alerts.note_firings(None);
+        if has_one_sender {
+            alerts.set_has_one_sender();
+        }
+        for (now, end) in [(10, 100), (20, 20), (50, 150)] {
+            change(&alerts, &post("a", 1, 5, end), now);
+        }
+
+        let last = alerts.take_firing_notes().pop().unwrap();
+        assert_eq!((last.stage, last.start), (FiringStage::Began, at(start)));
+    }
+}
+
+#[test]
 fn a_stale_peer_does_not_revive_a_resolved_and_garbage_collected_alert() {
     let here = store(0);
     let there = store(0);
