@@ -1,5 +1,5 @@
 //! The periodic tasks of a node: garbage collection, the on-call features (such as extending acknowledgements),
-//! checking secret files, and writing the snapshot files of the silences and the notification log.
+//! recording expiries, checking secret files, and writing the snapshot files of the silences and the notification log.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 

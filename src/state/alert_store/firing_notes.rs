@@ -190,7 +190,7 @@ impl FiringNotes {
                 if matches!(stage, FiringStage::Posted(_) | FiringStage::Heard(_)) {
                     return;
                 }
-                // After a kill, the time of the expiry is not known. That it has expired is, once the grace is over.
+                // After a kill, the stored end may be too early. But once the grace is over, the alert has expired.
                 let end = stage.end().or(times.passed_end(now).filter(|_| !is_in_doubt));
                 (end.map(|at| PastEnd { at, is_explicit: false }), Some(times.updated_at))
             }
