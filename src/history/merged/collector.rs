@@ -504,13 +504,14 @@ impl Collector {
     }
 
     /// Returns the cut-off time for dropping the oldest sixteenth of the history's alerts, firings, notifications and
-    /// failures. `None` if the history has none.
+    /// failures. `None` if the history has none. [`Self::drop_before`] must drop each of them at its time here, or the
+    /// search for room never ends.
     fn end_of_oldest_events(&self) -> Option<Time> {
         let MergedHistory { alerts, notifications, .. } = &self.history;
         let inferred = self.inferred.values().flatten().map(|(firing, _)| firing);
         let firings = alerts.values().flat_map(|timeline| &timeline.firings).chain(inferred);
 
-        let mut times: Vec<Time> = firings.map(|firing| firing.last_seen).collect();
+        let mut times: Vec<Time> = firings.filter(|it| !it.is_running).map(|firing| firing.last_seen).collect();
         times.extend(alerts.values().flat_map(|timeline| &timeline.receivers).map(|(_, last)| *last));
         times.extend(notifications.iter().map(|notified| notified.at));
         times.extend(self.attempts.iter().map(|(_, attempts)| attempts.last));
@@ -520,7 +521,7 @@ impl Collector {
         times.get(times.len() / 16).copied()
     }
 
-    /// Drops the events that ended before `from`, and notes that the history was too large.
+    /// Drops all that was last seen before `from`, and notes that the history was too large.
     fn drop_before(&mut self, from: Time) {
         let history = &mut self.history;
         history.notifications.retain(|notified| notified.at >= from);
@@ -529,8 +530,12 @@ impl Collector {
         self.alarms.retain(|alarm| alarm.message.at >= from);
 
         history.alerts.retain(|_, timeline| {
-            timeline.drop_firings_before(from);
             timeline.receivers.retain(|(_, last)| *last >= from);
+            // A storm has more running firings than fit, so each goes with the last post or flush of its alert.
+            let is_seen = !timeline.receivers.is_empty();
+            let dropped = timeline.firings.iter().filter(|firing| firing.is_running && !is_seen);
+            history.coverage.dropped_until = dropped.map(|it| it.learned).chain(history.coverage.dropped_until).max();
+            timeline.retain_firings(|firing| if firing.is_running { is_seen } else { firing.last_seen >= from });
             !timeline.firings.is_empty() || !timeline.receivers.is_empty()
         });
         self.inferred.retain(|_, inferred| {
@@ -586,7 +591,7 @@ impl Collector {
         }
         for timeline in history.alerts.values_mut() {
             // Without its notifications, a firing would look like a lost page.
-            timeline.drop_firings_before(history.from);
+            timeline.retain_firings(|firing| firing.is_running || firing.last_seen >= history.from);
         }
         history
     }
@@ -611,9 +616,8 @@ fn sender(decision: &Decision) -> &Arc<str> {
 }
 
 impl AlertTimeline {
-    fn drop_firings_before(&mut self, from: Time) {
-        let is_kept = |firing: &Firing| firing.is_running || firing.last_seen >= from;
-        let mut kept = self.firings.iter().map(is_kept);
+    fn retain_firings(&mut self, is_kept: impl Fn(&Firing) -> bool) {
+        let mut kept = self.firings.iter().map(&is_kept);
         self.fates.retain(|_| kept.next() == Some(true));
         self.firings.retain(is_kept);
     }

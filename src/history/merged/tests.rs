@@ -7,12 +7,15 @@ use super::{
     *,
 };
 use crate::history::decision_log::{
-    Alert, Answered, Attempt, Claim, Decision, Group, Logged, NodeAnswer, Outcome, Phase, Query, Reach, ReadLimiter,
-    Status,
+    Alert, Answered, Attempt, Claim, Decision, Fact, Group, Logged, NodeAnswer, Outcome, Phase, Query, Reach,
+    ReadLimiter, Routed, Status,
 };
 use crate::{
     base::time_zones::Tz,
-    state::silence::{Act, Silence, Version},
+    state::{
+        alert_store::{FiringNote, FiringStage},
+        silence::{Act, Silence, Version},
+    },
 };
 
 /// The memory that a merged history may take in a container of 256 MiB.
@@ -194,6 +197,46 @@ fn a_history_over_its_memory_limit_drops_the_oldest_events_and_reports_a_gap() {
     assert_eq!(history.gaps, [Gap::TooLarge]);
     let later = decisions.iter().filter(|decision| decision.at >= history.from).count();
     assert_eq!((history.notifications.len(), later > 300), (later, true));
+}
+
+#[test]
+fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps() {
+    let name = |n: i64| format!("{n}{}", "x".repeat(1_000));
+    let routed = Routed { receivers: ["pager".into()].into(), reaches_nobody: false };
+    let reach = Reach { firings: Some(at(0)), silences: None };
+    let nodes = [NodeAnswer { node: "a".into(), state: Answered::Yes, oldest: Some(at(0)), newest: None, reach }];
+
+    // A script has posted each alert once, or Prometheus has repeated them all in the last minute.
+    for last_post in [|n| n, |_| 1439] as [fn(i64) -> i64; 2] {
+        let query = Query { since: Some(at(0)), ..Query::default() };
+        let mut collector = Collector::new(&query, at(1440)).within(1 << 20);
+        for n in (0..1200).rev() {
+            let labels = Labels::from_pairs([("alertname", name(n).as_str())]);
+            let note = FiringNote {
+                fingerprint: labels.fingerprint(),
+                labels,
+                stage: FiringStage::Running,
+                start: at(n),
+                learned: at(n),
+                last_post: at(last_post(n)),
+                is_from_script: false,
+                sequel: None,
+            };
+            collector.add(&Decision::of_fact(Fact::Firing(note, routed.clone()), &"a".into(), 0, at(1440)));
+        }
+        collector.join_firings(&nodes);
+        for n in (0..1200).rev() {
+            collector.add(&sent("a", 1200 + n / 10, &name(n), n, None));
+        }
+
+        let history = collector.finish(&nodes);
+        let [Gap::TooLarge, Gap::ManyFirings(dropped_until)] = history.gaps[..] else { panic!("{:?}", history.gaps) };
+        let firings = history.alerts.values().flat_map(|timeline| &timeline.firings);
+        let later = firings.filter(|firing| firing.is_running && firing.start > dropped_until).count();
+        assert_eq!(later, (0..1200).filter(|n| at(*n) > dropped_until).count());
+        assert!(history.alerts.len() > 100 && footprint::history(&history) <= 1 << 20, "{}", history.alerts.len());
+        assert_eq!(outcomes::Untold::of(&history, at(0), |_| String::new()).untold_count, 0);
+    }
 }
 
 #[test]
