@@ -35,7 +35,7 @@ const EXPIRY_WAIT_MAX: Duration = Duration::from_secs(60);
 /// The firings that have no stored end, as records for one search, highest id first.
 pub(super) struct Present {
     /// Lowest id first.
-    entries: Vec<Arc<Entry>>,
+    entries: Vec<(Fingerprint, Arc<Entry>)>,
     lost: Option<Break>,
 }
 
@@ -242,19 +242,27 @@ impl Inner {
 }
 
 impl Present {
-    /// Takes the alerts that `query` selects and whose records have an id less than `below`.
+    /// Takes the alerts whose records have an id less than `below`. This runs for each page that a peer asks for, so
+    /// it does not look into them.
     pub fn of(inner: &Inner, query: &Query, below: u64) -> Option<Self> {
         let alerts = inner.alerts.get().filter(|_| query.firings && below > PRESENT_IDS)?;
-        let mut entries = query.fingerprint.map_or_else(|| alerts.snapshot(), |one| Vec::from_iter(alerts.get(one)));
-        entries.retain(|entry| id_of(entry) < below && query.matches(entry.labels()));
-        entries.sort_unstable_by_key(|entry| entry.fingerprint());
+        let mut entries = match query.fingerprint {
+            Some(one) => Vec::from_iter(alerts.get(one).map(|entry| (one, entry))),
+            None => alerts.fingerprinted(),
+        };
+        entries.retain(|(alert, _)| id_of(*alert) < below);
+        entries.sort_unstable_by_key(|(alert, _)| *alert);
 
         Some(Present { entries, lost: *inner.lost.lock() })
     }
 
     pub fn next(&mut self, inner: &Inner, query: &Query) -> Option<Decision> {
         let (alerts, routes, now) = (inner.alerts.get()?, inner.routes.lock().clone()?, inner.clock.now());
-        while let Some(entry) = self.entries.pop() {
+        while let Some((alert, entry)) = self.entries.pop() {
+            if !query.matches(entry.labels()) {
+                continue;
+            }
+
             let Some(note) = alerts.present_firing(&entry, now) else { continue };
             let last = note.stage.end().unwrap_or(now);
             let is_in_period = (query.since <= Some(last) && query.until.is_none_or(|until| note.start <= until))
@@ -264,7 +272,7 @@ impl Present {
                 && query.wants_receivers(routed.receivers.iter().map(|name| &**name))
             {
                 let note = FiringNote { labels: shortened(&note.labels).into_owned(), ..note };
-                return Some(Decision::of_fact(Fact::Firing(note, routed), &inner.node, id_of(&entry), now));
+                return Some(Decision::of_fact(Fact::Firing(note, routed), &inner.node, id_of(alert), now));
             }
         }
 
@@ -274,6 +282,6 @@ impl Present {
 }
 
 /// The id follows from the alert, so that it is the same for each page that a peer asks for.
-fn id_of(entry: &Entry) -> u64 {
-    PRESENT_IDS + 1 + (entry.fingerprint().0 >> 2)
+fn id_of(alert: Fingerprint) -> u64 {
+    PRESENT_IDS + 1 + (alert.0 >> 2)
 }

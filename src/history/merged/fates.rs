@@ -1,6 +1,6 @@
 //! What the decisions say about one firing: who first accepted it, or what kept it from being sent. Pure.
 
-use std::{cmp::Reverse, sync::Arc};
+use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 
 use super::{AlertTimeline, Fallback, MergedHistory, Target};
 use crate::{
@@ -159,14 +159,22 @@ impl MergedHistory {
         }
         alarms.sort_by(|a, b| (message(a), a.reported.alarm).cmp(&(message(b), b.reported.alarm)));
 
+        let mut failed_by_receiver: HashMap<Arc<str>, Vec<Fingerprint>> = HashMap::new();
+        for (alert, timeline) in self.alerts.iter().filter(|_| !alarms.is_empty()) {
+            for (_, to) in timeline.fates.iter().filter_map(Fate::failure) {
+                let failed = failed_by_receiver.entry(Arc::clone(&to.receiver)).or_default();
+                if failed.last() != Some(alert) {
+                    failed.push(*alert);
+                }
+            }
+        }
+
         for of_message in alarms.chunk_by(|a, b| message(a) == message(b)) {
             let mut fallback = of_message[0].message.clone();
             for alarm in of_message {
-                let candidates = match alarm.reported.counted {
-                    Counted::None => alarm.reported.listed.clone(),
-                    Counted::OfOneName | Counted::OfAnyName => self.alerts.keys().copied().collect(),
-                };
-                for alert in candidates {
+                let receiver = alarm.labels.get("receiver").filter(|_| alarm.reported.counted != Counted::None);
+                let counted = receiver.and_then(|name| failed_by_receiver.get(name)).into_iter().flatten();
+                for &alert in alarm.reported.listed.iter().chain(counted) {
                     let Some(timeline) = self.alerts.get_mut(&alert) else { continue };
                     let firing = alarm.firing_in(alert, timeline);
                     if let Some(fate) = firing.and_then(|index| timeline.fates.get_mut(index)) {
