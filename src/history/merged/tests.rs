@@ -207,7 +207,7 @@ fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps()
     let nodes = [NodeAnswer { node: "a".into(), state: Answered::Yes, oldest: Some(at(0)), newest: None, reach }];
 
     // A script has posted each alert once, or Prometheus has repeated them all in the last minute.
-    for last_post in [|n| n, |_| 1439] as [fn(i64) -> i64; 2] {
+    for last_post in [at, |n| at(1439) + TimeDelta::milliseconds(50 * n)] as [fn(i64) -> Time; 2] {
         let query = Query { since: Some(at(0)), ..Query::default() };
         let mut collector = Collector::new(&query, at(1440)).within(1 << 20);
         for n in (0..1200).rev() {
@@ -218,7 +218,7 @@ fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps()
                 stage: FiringStage::Running,
                 start: at(n),
                 learned: at(n),
-                last_post: at(last_post(n)),
+                last_post: last_post(n),
                 is_from_script: false,
                 sequel: None,
             };
