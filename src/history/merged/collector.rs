@@ -548,7 +548,7 @@ impl Collector {
         });
         self.targets.retain(|target| Arc::strong_count(target) > 1);
 
-        history.from = from.max(history.from);
+        history.from = from.max(history.from).min(history.until);
         if !history.gaps.contains(&Gap::TooLarge) {
             history.gaps.push(Gap::TooLarge);
         }
@@ -562,6 +562,7 @@ impl Collector {
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
         self.dedup_notifications();
         let mut history = self.history;
+        history.is_past = history.until < self.now;
         history.gaps.extend(self.silences.is_cut.then_some(Gap::ManySilences));
         history.silences = self.silences.finish();
         // A peer's copy of a notification is left only if the sender's own record is missing.

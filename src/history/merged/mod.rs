@@ -69,6 +69,8 @@ pub struct MergedHistory {
     coverage: Coverage,
     /// From when on the decisions about the recorded firings were read.
     read_from: Time,
+    /// Whether the period ended before the question.
+    is_past: bool,
     /// The labels of the groups that had more alerts than a decision lists.
     large_groups: Vec<Labels>,
     is_without_heartbeats: bool,

@@ -176,7 +176,7 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
     }
 
     let is_in = |group: &Labels| group.iter().all(|(name, value)| timeline.labels.get(name) == Some(value));
-    match hindered {
+    let cause = match hindered {
         Some(Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::Cut(_))) => hindered,
         // The receiver still has an earlier firing.
         _ if fate.was_open => cut_before(timeline, index),
@@ -188,7 +188,15 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
             Some(Cause::EndedBeforeFlush)
         }
         None => not_known,
-    }
+    }?;
+
+    // The decisions after the period are read only for the recorded firings.
+    let may_be_sent_later = match cause {
+        Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::BackOff(_)) => true,
+        Cause::Hindered(..) => firing.end.is_none(),
+        _ => false,
+    };
+    Some(if may_be_sent_later && history.is_past && !firing.is_recorded { Cause::NotKnown } else { cause })
 }
 
 /// Returns the cut of the firing before, which only the sending node knows of. The others take that firing for sent.

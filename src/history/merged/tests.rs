@@ -240,6 +240,30 @@ fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps()
 }
 
 #[test]
+fn a_history_that_is_cut_never_begins_after_its_end() {
+    let query = Query { since: Some(at(0)), until: Some(at(60)), ..Query::default() };
+    let mut collector = Collector::new(&query, at(1440)).within(1 << 20);
+    for n in 0..100 {
+        let first = failed("a", 1, &format!("{n}{}", "x".repeat(30_000)));
+        collector.add(&Decision { last: at(100 + n), count: 2, ..first });
+    }
+
+    let history = collector.finish(&[]);
+    assert_eq!((history.from, history.until, history.gaps), (at(60), at(60), vec![Gap::TooLarge]));
+}
+
+#[test]
+fn whether_an_inferred_firing_was_sent_after_the_period_is_not_known() {
+    for (until, cause) in [(None, "failing receiver"), (Some(at(60)), "not known")] {
+        let mut collector = Collector::new(&Query { since: Some(at(0)), until, ..Query::default() }, at(1440));
+        collector.add(&failed("a", 1, "A"));
+
+        let untold = outcomes::Untold::of(&collector.finish(&[]), at(0), |_| String::new()).untold;
+        assert_eq!(Vec::from_iter(untold.iter().map(|firing| &*firing.cause)), [cause]);
+    }
+}
+
+#[test]
 fn a_label_value_that_looks_like_a_formula_is_escaped_in_csv() {
     let csv = report(&history(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
     assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");
