@@ -39,9 +39,7 @@ pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
 /// An argument is not a matcher, or has an invalid regular expression.
 pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, MatcherError> {
     match args {
-        [braced] if braced.starts_with('{') && (braced.ends_with('}') || braced.contains('=')) => {
-            parse_matchers(mode, braced)
-        }
+        [braced] if is_list(braced) => parse_matchers(mode, braced),
         [first, ..]
             if let Err(error @ (MatcherError::Regex(_) | MatcherError::Create(_))) = parse_matcher(mode, first) =>
         {
@@ -49,6 +47,12 @@ pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, Matche
         }
         _ => matchers(mode, &with_alertname(mode, args)),
     }
+}
+
+/// Whether `text` is meant as matchers in braces, closed or not. An alert's name may begin with a brace too.
+fn is_list(text: &str) -> bool {
+    let has_operator = text.contains('=') || text.contains("!~");
+    text == "{}" || (text.starts_with('{') && has_operator && (text.ends_with('}') || !text.contains('}')))
 }
 
 /// Warns of the matchers in `args` that the classic and the UTF-8 parser read differently. Each warning is printed
@@ -152,7 +156,11 @@ mod tests {
             let count = |args: &[&str]| selector(mode, &list(args)).map(|matchers| matchers.len()).ok();
             assert_eq!(count(&["{a=\"b\", c=~\"d\"}"]), Some(2));
             assert_eq!(count(&["Disk full!", "a=b"]), Some(2));
-            assert_eq!(count(&["{x} y"]), Some(1));
+            assert_eq!((count(&["{}"]), count(&["{a=\"b\", c=~\"(\""])), (Some(0), None));
+            for name in ["{x} y", "{x}", "{{ $labels.job }}", "{prod} disk {sda}", "{env=prod} Disk"] {
+                let matchers = selector(mode, &list(&[name])).unwrap();
+                assert_eq!(Vec::from_iter(matchers.iter().map(|it| (it.name(), it.value()))), [("alertname", name)]);
+            }
             assert_eq!(count(&["a=~("]), None);
         }
     }
