@@ -34,6 +34,9 @@ pub struct NameSummary {
     pub notified_at: Option<Time>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receiver: Option<String>,
+    /// Whether one of them is older than the decisions that were read, so that its message may be missing.
+    #[serde(skip)]
+    pub lacks_messages: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub acknowledged_by: Option<String>,
 }
@@ -160,8 +163,7 @@ fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize)
     let (firing, fate) = (timeline.firings.get(index)?, timeline.fates.get(index)?);
     let hindered = fate.hindrance.as_ref().map(|(at, hindrance)| Cause::Hindered(*at, hindrance));
     let not_known = (!firing.is_running).then_some(Cause::NotKnown);
-    // Without a record of the firing, the decisions before the period were not read.
-    let read_from = if firing.is_recorded { history.read_from } else { history.from };
+    let read_from = history.read_from_for(firing);
 
     if fate.told().is_some() {
         return None;
@@ -314,6 +316,7 @@ fn summary(
         first_fired_at: firings().map(|(.., firing)| firing.start).min().unwrap_or(from),
         notified_at: told.map(|(at, _)| *at),
         receiver: told.map(|(_, to)| to.receiver.to_string()),
+        lacks_messages: firings().any(|(.., firing)| firing.learned < history.read_from_for(firing)),
         acknowledged_by: acknowledgement.and_then(author),
     }
 }
@@ -323,6 +326,11 @@ fn level(labels: &Labels) -> Level {
 }
 
 impl MergedHistory {
+    /// Returns from when on the decisions about `firing` were read. Without its record, that is the period's start.
+    fn read_from_for(&self, firing: &Firing) -> Time {
+        if firing.is_recorded { self.read_from } else { self.from }
+    }
+
     fn alerts_for_people(&self) -> impl Iterator<Item = (&Fingerprint, &AlertTimeline)> {
         self.alerts.iter().filter(|(_, timeline)| !(self.is_without_heartbeats && timeline.is_heartbeat()))
     }

@@ -190,8 +190,12 @@ impl Report {
         let counter = Counter::new(history, from, options, silences);
         let (subjects, subjects_left_out) = counter.subjects();
 
-        let is_cut = |gap: &&Gap| matches!(gap, Gap::Short | Gap::TooLarge);
-        let gaps = history.gaps.iter().filter(|gap| (!is_cut(gap) || history.from > from) && !gap.is_of_silences());
+        let gaps = history.gaps.iter().filter(|gap| match gap {
+            Gap::Short => history.from > from,
+            // What was dropped from before the period may have been the outcome of a firing in it.
+            Gap::TooLarge => history.from >= from,
+            _ => !gap.is_of_silences(),
+        });
         let mut gaps: Vec<String> = gaps.map(|gap| gap.text(history.from, |at| options.time(at))).collect();
         if subjects_left_out > 0 {
             let all = subjects.len() + subjects_left_out;

@@ -264,6 +264,21 @@ fn whether_an_inferred_firing_was_sent_after_the_period_is_not_known() {
 }
 
 #[test]
+fn the_summary_does_not_know_who_accepted_a_firing_whose_first_decisions_were_not_read() {
+    for (start, accepted) in [(0, "-"), (-5, "not known")] {
+        let mut decision = failed("a", 1, "A");
+        decision.alerts[0].starts_at = Some(at(start));
+        assert_eq!(timeline_of(&[decision], 10).summary_rows()[0][4], accepted);
+    }
+}
+
+#[test]
+fn a_report_says_that_it_was_cut_even_if_it_keeps_its_period() {
+    let history = MergedHistory { from: at(0), until: at(60), gaps: vec![Gap::TooLarge], ..MergedHistory::default() };
+    assert!(report(&history).gaps[0].starts_with("There is too much for one answer"));
+}
+
+#[test]
 fn a_label_value_that_looks_like_a_formula_is_escaped_in_csv() {
     let csv = report(&history(&[sent("a", 1, "=cmd|\"x\",\n", 0, None)], &[])).csv();
     assert!(csv.contains("\"alertname\",\"'=cmd|\"\"x\"\",\n\",\"pager\",\"\",1,1,0,0,"), "{csv}");

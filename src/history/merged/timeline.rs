@@ -257,7 +257,7 @@ impl Timeline {
                 or_dash(name.severity.as_deref().map(word)),
                 name.firings.to_string(),
                 self.time(name.first_fired_at),
-                or_dash(accepted),
+                or_dash(accepted.or_else(|| name.lacks_messages.then(|| "not known".to_owned()))),
                 or_dash(name.acknowledged_by.as_deref().map(word)),
             ]
         };
