@@ -159,6 +159,7 @@ class Chart(Install):
     def deploy(self) -> None:
         repository, tag = self.program.image.split(":")
         values = {**self.values, "image": {"repository": repository, "tag": tag}, "replicaCount": 3, "config": self.config}
+        values["configmapReload"] = {"enabled": False}  # It is on since the chart's 2.0, and its image cannot be fetched.
         if self.program.name == "alertmanager":  # Debian's build has no web pages, and answers the chart's probe with 404.
             for probe in "livenessProbe", "readinessProbe":
                 values.setdefault(probe, {"httpGet": {"path": "/-/healthy"}})
