@@ -30,7 +30,7 @@ resources:
   requests: {cpu: 100m, memory: 256Mi}
   limits: {memory: 256Mi}
 
-# The chart asks for `/`, which renders the alerts.
+# Before its version 2.0, the chart asks for `/`, which renders the alerts.
 livenessProbe:
   httpGet: {path: /-/healthy, port: http}
   timeoutSeconds: 3
