@@ -39,7 +39,7 @@ pub fn with_alertname(mode: ParseMode, args: &[String]) -> Vec<String> {
 /// An argument is not a matcher, or has an invalid regular expression.
 pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, MatcherError> {
     match args {
-        [braced] if is_list(braced) => parse_matchers(mode, braced),
+        [braced] if is_list(braced.trim()) => parse_matchers(mode, braced.trim()),
         [first, ..]
             if let Err(error @ (MatcherError::Regex(_) | MatcherError::Create(_))) = parse_matcher(mode, first) =>
         {
@@ -51,8 +51,9 @@ pub fn selector(mode: ParseMode, args: &[String]) -> Result<Vec<Matcher>, Matche
 
 /// Whether `text` is meant as matchers in braces, closed or not. An alert's name may begin with a brace too.
 fn is_list(text: &str) -> bool {
-    let has_operator = text.contains('=') || text.contains("!~");
-    text == "{}" || (text.starts_with('{') && has_operator && (text.ends_with('}') || !text.contains('}')))
+    let Some(rest) = text.strip_prefix('{') else { return false };
+    let has_operator = rest.contains('=') || rest.contains("!~");
+    rest.trim_start() == "}" || (has_operator && (rest.ends_with(['}', '"']) || !rest.contains('}')))
 }
 
 /// Warns of the matchers in `args` that the classic and the UTF-8 parser read differently. Each warning is printed
@@ -157,6 +158,10 @@ mod tests {
             assert_eq!(count(&["{a=\"b\", c=~\"d\"}"]), Some(2));
             assert_eq!(count(&["Disk full!", "a=b"]), Some(2));
             assert_eq!((count(&["{}"]), count(&["{a=\"b\", c=~\"(\""])), (Some(0), None));
+            for text in ["{a=\"b\"} ", " {a=\"b\"}\n"] {
+                assert_eq!(selector(mode, &list(&[text])).unwrap()[0].name(), "a");
+            }
+            assert!(is_list("{ }") && is_list("{a=~\"b{1}\""));
             for name in ["{x} y", "{x}", "{{ $labels.job }}", "{prod} disk {sda}", "{env=prod} Disk"] {
                 let matchers = selector(mode, &list(&[name])).unwrap();
                 assert_eq!(Vec::from_iter(matchers.iter().map(|it| (it.name(), it.value()))), [("alertname", name)]);
