@@ -316,7 +316,7 @@ fn summary(
         first_fired_at: firings().map(|(.., firing)| firing.start).min().unwrap_or(from),
         notified_at: told.map(|(at, _)| *at),
         receiver: told.map(|(_, to)| to.receiver.to_string()),
-        lacks_messages: firings().any(|(.., firing)| firing.learned < history.read_from_for(firing)),
+        lacks_messages: firings().any(|(.., it)| !it.reaches_nobody && it.learned < history.read_from_for(it)),
         acknowledged_by: acknowledgement.and_then(author),
     }
 }

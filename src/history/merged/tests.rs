@@ -273,6 +273,16 @@ fn the_summary_does_not_know_who_accepted_a_firing_whose_first_decisions_were_no
 }
 
 #[test]
+fn the_summary_knows_that_nobody_accepted_an_old_firing_without_an_integration() {
+    let mut decision = failed("a", 1, "A");
+    decision.alerts[0].starts_at = Some(at(-5));
+    let mut history = history(&[decision], &[]);
+    history.alerts.values_mut().for_each(|timeline| timeline.firings[0].reaches_nobody = true);
+
+    assert!(!outcomes::by_name(&history, at(0)).0[0].lacks_messages);
+}
+
+#[test]
 fn a_report_says_that_it_was_cut_even_if_it_keeps_its_period() {
     let history = MergedHistory { from: at(0), until: at(60), gaps: vec![Gap::TooLarge], ..MergedHistory::default() };
     assert!(report(&history).gaps[0].starts_with("There is too much for one answer"));
