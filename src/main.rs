@@ -4,6 +4,7 @@
 
 use std::{
     ffi::OsString,
+    fmt::Display,
     io::{self, Write as _},
     path::Path,
     process::ExitCode,
@@ -31,8 +32,7 @@ fn main() -> ExitCode {
     allocator::configure();
 
     let Ok(arguments) = std::env::args_os().skip(1).map(OsString::into_string).collect::<Result<Vec<_>, _>>() else {
-        eprintln!("alertmanager: error: an argument is not valid UTF-8, try --help");
-        return ExitCode::FAILURE;
+        return fail("an argument is not valid UTF-8, try --help");
     };
 
     match arguments.as_slice() {
@@ -56,17 +56,13 @@ fn run(arguments: Vec<String>) -> ExitCode {
         Ok(Command::Print(text)) => return print(&text),
         Ok(Command::Run(options)) => *options,
         Err(error) => {
-            eprintln!("alertmanager: error: {error}, try --help");
-            if let Some(hint) = error.hint() {
-                eprintln!("Hint: {hint}");
-            }
-            return ExitCode::FAILURE;
+            let hint = error.hint().map(|hint| format!("\nHint: {hint}")).unwrap_or_default();
+            return fail(format_args!("{error}, try --help{hint}"));
         }
     };
 
     if let Err(error) = logging::start(options.log_level, options.log_format, Clock::system()) {
-        eprintln!("alertmanager: error: the log cannot be started: {error}");
-        return ExitCode::FAILURE;
+        return fail(format_args!("the log cannot be started: {error}"));
     }
 
     let code = serve(options);
@@ -77,12 +73,15 @@ fn run(arguments: Vec<String>) -> ExitCode {
 fn print(text: &str) -> ExitCode {
     match io::stdout().write_all(text.as_bytes()) {
         // A broken pipe is no error, since `--help | grep -q FLAG` stops reading at the flag.
-        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
-            eprintln!("alertmanager: error: cannot write: {error}");
-            ExitCode::FAILURE
-        }
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => fail(format_args!("cannot write: {error}")),
         _ => ExitCode::SUCCESS,
     }
+}
+
+/// Reports an error that ends the program. `eprintln!` would panic if nobody reads it any more.
+fn fail(error: impl Display) -> ExitCode {
+    let _ = writeln!(io::stderr(), "alertmanager: error: {error}");
+    ExitCode::FAILURE
 }
 
 fn serve(options: Options) -> ExitCode {
@@ -121,10 +120,7 @@ fn demonstrate() -> ExitCode {
     let outcome = runtime().map_err(|error| error.to_string());
     match outcome.and_then(|runtime| demo::run(&runtime).map_err(|error| error.to_string())) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("alertmanager: error: {error}");
-            ExitCode::FAILURE
-        }
+        Err(error) => fail(error),
     }
 }
 
@@ -132,10 +128,7 @@ fn demonstrate() -> ExitCode {
 fn demonstrate_node(process: u32, flags: &[String]) -> ExitCode {
     let is_orphan = match demo::end_with_parent() {
         Ok(is_orphan) => is_orphan,
-        Err(error) => {
-            eprintln!("alertmanager: error: {error}");
-            return ExitCode::FAILURE;
-        }
+        Err(error) => return fail(error),
     };
 
     let code = run(flags.to_vec());

@@ -1,7 +1,7 @@
-//! What `carillon demo` leaves for its user to look at.
+//! What `carillon demo` leaves for its user to look at, and how it ends.
 
 use std::{
-    io::{BufRead, BufReader},
+    io::{self, BufRead, BufReader},
     process::{Child, Command, Stdio},
     time::Duration,
 };
@@ -97,5 +97,17 @@ fn the_demo_keeps_samples_firing_and_names_pages_that_show_them() {
     });
 
     drop(demo);
+    assert_eq!(std::fs::read_dir(temporary.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn the_demo_ends_quietly_when_nobody_reads_it() {
+    let temporary = tempfile::tempdir().unwrap();
+    let (reader, writer) = io::pipe().unwrap();
+    drop(reader);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_carillon"));
+    let ended = command.arg("demo").env("TMPDIR", temporary.path()).stdout(writer).output().unwrap();
+
+    assert!(ended.status.success() && ended.stderr.is_empty(), "{ended:?}");
     assert_eq!(std::fs::read_dir(temporary.path()).unwrap().count(), 0);
 }

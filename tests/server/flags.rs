@@ -37,6 +37,13 @@ fn a_reader_may_stop_before_the_end_of_the_help() {
 }
 
 #[test]
+fn an_error_that_nobody_reads_has_the_usual_exit_code() {
+    let (reader, writer) = io::pipe().unwrap();
+    drop(reader);
+    assert_eq!(outcome(server().arg("--no-such-flag").stderr(writer)).0, 1);
+}
+
+#[test]
 fn a_hint_follows_alertmanagers_error() {
     let errors = "alertmanager: error: unknown long flag '--cluster.peers', try --help\n\
                   Hint: did you mean `--cluster.peer`?\n";

@@ -132,7 +132,7 @@ fn a_killed_demo_leaves_no_nodes_or_files() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let lines = BufReader::new(demo.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let lines = BufReader::new(demo.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
     // "  node-0  http://127.0.0.1:40123"
     let address = |line: String| Some(line.strip_prefix("  node-")?.split_once("http://")?.1.to_owned());
     let nodes: Vec<String> = lines.filter_map(address).take(3).collect();

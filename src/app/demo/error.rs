@@ -7,6 +7,8 @@ use std::io;
 pub enum DemoError {
     #[error("{what}: {source}")]
     Io { what: String, source: io::Error },
+    #[error("cannot write: {0}")]
+    Output(io::Error),
     #[error("the nodes have not become one cluster; their logs are in {0}")]
     NotFormed(String),
     #[error("no notification came; the logs of the nodes are in {0}")]

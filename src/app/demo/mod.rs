@@ -7,7 +7,10 @@ mod nodes;
 mod receiver;
 mod samples;
 
-use std::time::Duration;
+use std::{
+    io::{self, Write as _},
+    time::Duration,
+};
 
 pub use error::DemoError;
 pub use nodes::{NODE, end_with_parent, remove};
@@ -27,12 +30,19 @@ const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the sample alerts are posted again. They would expire otherwise.
 const RESEND_INTERVAL: Duration = Duration::from_secs(5);
 
+/// Prints a line, and returns an error where `println!` would panic.
+macro_rules! say {
+    ($($text:tt)*) => {
+        writeln!(io::stdout(), $($text)*).map_err(DemoError::Output)
+    };
+}
+
 /// Runs the demo on `runtime` until Ctrl-C. Like [`super::run`], it is not `async`, so that its future is compiled only
 /// once.
 ///
 /// # Errors
-/// Fails if files, ports or processes cannot be created, or if the nodes do not form a cluster or do not notify in
-/// time.
+/// Fails if files, ports or processes cannot be created, if the output cannot be written, or if the nodes do not form a
+/// cluster or do not notify in time.
 pub fn run(runtime: &Runtime) -> Result<(), DemoError> {
     runtime.block_on(demonstrate())
 }
@@ -47,7 +57,13 @@ async fn demonstrate() -> Result<(), DemoError> {
         _ = tokio::signal::ctrl_c() => Ok(()),
     };
 
-    println!("\nThe nodes end …");
+    // A reader that has seen enough, as in `carillon demo | head`, ends the demo as Ctrl-C does.
+    let outcome = match outcome {
+        Err(DemoError::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        outcome => outcome,
+    };
+
+    let _ = say!("\nThe nodes end …");
     demo.nodes.stop(outcome.is_ok()).await;
     outcome
 }
@@ -63,10 +79,9 @@ impl Demo {
         self.show_steps().await?;
         self.show_samples().await?;
 
-        print_drill(&self.nodes);
-        print_invitation(&self.nodes.urls()[0]);
-        self.keep_firing().await;
-        Ok(())
+        print_drill(&self.nodes)?;
+        print_invitation(&self.nodes.urls()[0])?;
+        self.keep_firing().await
     }
 
     async fn form_cluster(&mut self) -> Result<(), DemoError> {
@@ -75,42 +90,43 @@ impl Demo {
         }
         self.nodes.formed().await?;
 
-        println!("Three nodes are one cluster:");
+        say!("Three nodes are one cluster:")?;
         for (index, url) in self.nodes.urls().iter().enumerate() {
-            println!("  node-{index}  {url}");
+            say!("  node-{index}  {url}")?;
         }
         Ok(())
     }
 
     async fn show_steps(&mut self) -> Result<(), DemoError> {
-        println!("\n1. An alert is posted to all three. It is notified once:");
-        self.post(&firing("Hello")).await;
+        say!("\n1. An alert is posted to all three. It is notified once:")?;
+        self.post(&firing("Hello")).await?;
         self.listen().await?;
 
-        println!("\n2. Another one, and before it is due node-0, whose turn it would be, is killed (kill -9):");
-        self.post(&firing("NodeZeroIsGone")).await;
+        say!("\n2. Another one, and before it is due node-0, whose turn it would be, is killed (kill -9):")?;
+        self.post(&firing("NodeZeroIsGone")).await?;
         sleep(Duration::from_secs(2)).await;
         self.nodes.kill(0);
         self.listen().await?;
 
-        println!("\n3. node-0 comes back. Nothing is repeated; both alerts are notified as resolved once:");
+        say!("\n3. node-0 comes back. Nothing is repeated; both alerts are notified as resolved once:")?;
         self.nodes.start(0)?;
         self.nodes.formed().await?;
-        self.post(&firing("Hello")).await;
+        self.post(&firing("Hello")).await?;
         sleep(Duration::from_secs(2)).await;
-        self.post(&resolved("Hello")).await;
-        self.post(&resolved("NodeZeroIsGone")).await;
+        self.post(&resolved("Hello")).await?;
+        self.post(&resolved("NodeZeroIsGone")).await?;
         self.listen().await?;
         self.listen().await
     }
 
     async fn show_samples(&mut self) -> Result<(), DemoError> {
-        println!(
+        say!(
             "\nNow sample alerts fire. {} is silenced and {} is inhibited; the others are notified:",
-            SILENCED.name, INHIBITED.name
-        );
+            SILENCED.name,
+            INHIBITED.name
+        )?;
         self.nodes.post_silence(&samples::silence(Clock::system().now())).await?;
-        self.post(&samples::alerts()).await;
+        self.post(&samples::alerts()).await?;
 
         for _ in &NOTIFIED {
             self.listen().await?;
@@ -118,14 +134,14 @@ impl Demo {
         Ok(())
     }
 
-    async fn keep_firing(&mut self) {
+    async fn keep_firing(&mut self) -> Result<(), DemoError> {
         let alerts = samples::alerts();
         let mut resend = interval(RESEND_INTERVAL);
         resend.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
         loop {
             tokio::select! {
-                Some(received) = self.received.recv() => println!("   {received}"),
+                Some(received) = self.received.recv() => say!("   {received}")?,
                 _ = resend.tick() => {
                     // Errors are ignored, since a node that the user has killed would cause one each time.
                     self.nodes.post_alerts(&alerts).await;
@@ -134,10 +150,11 @@ impl Demo {
         }
     }
 
-    async fn post(&self, alerts: &Value) {
+    async fn post(&self, alerts: &Value) -> Result<(), DemoError> {
         for error in self.nodes.post_alerts(alerts).await {
-            println!("   (a node did not take the alert: {error})");
+            say!("   (a node did not take the alert: {error})")?;
         }
+        Ok(())
     }
 
     /// Waits for the next notification, and prints it.
@@ -146,8 +163,7 @@ impl Demo {
             return Err(DemoError::NoNotification(self.nodes.directory.display().to_string()));
         };
 
-        println!("   {received}");
-        Ok(())
+        say!("   {received}")
     }
 }
 
@@ -159,15 +175,16 @@ fn resolved(name: &str) -> Value {
     json!([{"labels": {"alertname": name}, "endsAt": Clock::system().now().to_rfc3339()}])
 }
 
-fn print_drill(nodes: &Nodes) {
-    println!("\nTo break this cluster yourself, run a drill in a second terminal:");
-    println!("  {} cluster drill --listen=127.0.0.1:{} --duration=1m --max-delay=15s \\", tool(), nodes.drill_port);
-    println!("    {}", nodes.urls().join(" "));
+fn print_drill(nodes: &Nodes) -> Result<(), DemoError> {
+    say!("\nTo break this cluster yourself, run a drill in a second terminal:")?;
+    say!("  {} cluster drill --listen=127.0.0.1:{} --duration=1m --max-delay=15s \\", tool(), nodes.drill_port)?;
+    say!("    {}", nodes.urls().join(" "))?;
 
-    println!("It names the node that is sending. Kill that one in a third terminal:");
+    say!("It names the node that is sending. Kill that one in a third terminal:")?;
     for (index, process) in nodes.process_ids() {
-        println!("  kill -9 {process:<8}# node-{index}");
+        say!("  kill -9 {process:<8}# node-{index}")?;
     }
+    Ok(())
 }
 
 /// Returns the shell command with which the user can run `carillonctl`.
@@ -181,7 +198,7 @@ fn tool() -> String {
     beside.ok().filter(|tool| tool.exists()).map_or_else(|| "carillonctl".to_owned(), |tool| tool.display().to_string())
 }
 
-fn print_invitation(url: &str) {
+fn print_invitation(url: &str) -> Result<(), DemoError> {
     let pages = [
         ("what fires, and who was notified".to_owned(), "/alerts".to_owned()),
         (format!("why {} was not notified", INHIBITED.name), INHIBITED.why_path()),
@@ -189,12 +206,12 @@ fn print_invitation(url: &str) {
         ("the three nodes".to_owned(), "/cluster".to_owned()),
     ];
 
-    println!("\nOpen the web UI:");
+    say!("\nOpen the web UI:")?;
     for (what, path) in pages {
-        println!("  {what:34}{url}{path}");
+        say!("  {what:34}{url}{path}")?;
     }
 
-    println!("\nThe nodes and the alerts go on until Ctrl-C. Post an alert of your own, to any node:");
-    println!("  curl -H 'Content-Type: application/json' {url}/api/v2/alerts \\");
-    println!("    -d '{}'\n", firing("Mine"));
+    say!("\nThe nodes and the alerts go on until Ctrl-C. Post an alert of your own, to any node:")?;
+    say!("  curl -H 'Content-Type: application/json' {url}/api/v2/alerts \\")?;
+    say!("    -d '{}'\n", firing("Mine"))
 }
