@@ -110,7 +110,11 @@ fn runtime() -> io::Result<tokio::runtime::Runtime> {
         blocking::note_idle();
         allocator::purge_if_asked();
     };
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().on_thread_park(before_idle).build()?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .thread_keep_alive(allocator::IDLE_THREAD_LIFE)
+        .on_thread_park(before_idle)
+        .build()?;
     clock::timers_begin();
     Ok(runtime)
 }

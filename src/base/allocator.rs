@@ -6,7 +6,13 @@
 use std::{
     cell::Cell,
     sync::atomic::{AtomicU64, Ordering},
+    time::Duration,
 };
+
+/// How long an idle thread of the runtime's pool lives. A worker that has handed over its tasks becomes such a thread.
+/// No purge reaches it there, so the memory that it still owns is returned only when it ends. With tokio's default of
+/// 10 s, the decision log's writes keep several such threads alive throughout an alert storm.
+pub const IDLE_THREAD_LIFE: Duration = Duration::from_secs(1);
 
 /// The number of times that all worker threads have been asked to purge their free memory.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
