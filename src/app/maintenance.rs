@@ -19,6 +19,7 @@ use crate::{
         tasks::{Vital, lasting},
     },
     config::{Loaded, secret_files},
+    history::decision_log::Decisions,
     pipeline::{
         intake::Intake,
         notify::Peer,
@@ -62,6 +63,7 @@ struct Janitor {
     alerts: Arc<Alerts>,
     silences: Arc<Silences>,
     nflog: Arc<Nflog>,
+    decisions: Decisions,
     intake: Intake,
     sweeper: Arc<Sweeper>,
     writer: WriterMode,
@@ -93,6 +95,7 @@ impl Maintenance {
             alerts: Arc::clone(&state.alerts),
             silences: Arc::clone(&state.silences),
             nflog: Arc::clone(&state.nflog),
+            decisions: opened.decisions.clone(),
             intake: api.intake.clone(),
             sweeper,
             peer,
@@ -254,6 +257,7 @@ impl Janitor {
         used[0] = self.alerts.memory_used();
         let has_moved = used.iter().any(|before| before.abs_diff(used[0]) > RELEASE_AFTER_BYTES);
         if is_crowded || has_moved {
+            self.decisions.forget_ended_groups();
             allocator::purge_all_workers();
         }
     }

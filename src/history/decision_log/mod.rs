@@ -259,6 +259,17 @@ impl Decisions {
         }
     }
 
+    /// Frees what is kept for groups that have ended, without waiting for the next clean-up. It is little, but after an
+    /// alert storm it lies all over the memory that the allocator could otherwise release.
+    pub fn forget_ended_groups(&self) {
+        let Some(inner) = &self.0 else { return };
+        let has_queued = inner.sweep_runs(inner.clock.now());
+        inner.queue(Share::Decisions).lock().forget_ended_groups();
+        if has_queued {
+            inner.after_push(0);
+        }
+    }
+
     /// Writes all queued decisions, and the counts of repeated decisions. Call this before the program ends.
     pub async fn close(&self) {
         let Some(inner) = self.0.clone() else { return };
@@ -423,17 +434,19 @@ impl Inner {
         self.lost.lock().take_if(|lost| Some(*lost) == loss);
     }
 
-    /// Does the periodic housekeeping. Queues the counts of repeated decisions for writing, and removes the counters of
-    /// decisions that no longer repeat, outdated entries of the in-memory indexes, and old files.
-    fn clean_up(&self, now: Time) {
-        let repeats = {
-            let mut runs = self.runs.lock();
-            let mut activity = self.activity.lock();
-            activity.forget_before(now - self.age_max);
-            runs.sweep(now, &mut activity)
-        };
+    /// Removes the counters of decisions that no longer repeat, and queues the counts that are due. Returns whether it
+    /// has queued any.
+    fn sweep_runs(&self, now: Time) -> bool {
+        let repeats = self.runs.lock().sweep(now, &mut self.activity.lock());
         self.push_repeats(&repeats);
+        !repeats.is_empty()
+    }
 
+    /// Does the periodic housekeeping. Sweeps the counters of repeated decisions, and removes outdated entries of the
+    /// in-memory indexes and old files.
+    fn clean_up(&self, now: Time) {
+        self.activity.lock().forget_before(now - self.age_max);
+        self.sweep_runs(now);
         self.recent.lock().forget_old(now);
         self.log.lock().expire(now);
     }

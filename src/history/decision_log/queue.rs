@@ -109,12 +109,16 @@ impl Queue {
             return None;
         }
 
-        self.dictionary.forget_ended_groups();
+        self.forget_ended_groups();
         let begins_file = std::mem::take(&mut self.begins_file);
         if !begins_file && log.is_full_with(self.share, blocks.len(), now) {
             self.begin_file();
         }
         Some(Taken { blocks, began: self.began.take().unwrap_or(now), begins_file })
+    }
+
+    pub fn forget_ended_groups(&mut self) {
+        self.dictionary.forget_ended_groups();
     }
 
     /// Makes the next records go into a new file, which needs all labels again.

@@ -223,6 +223,26 @@ async fn counts_survive_a_clean_stop_and_otherwise_up_to_the_last_hour() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_ended_group_is_freed_on_request_and_its_count_is_written() {
+    let node = TestNode::new(CONFIG);
+    let decision = sent("ended");
+    let group = Arc::downgrade(&decision.group);
+    node.decisions.record(&mut Run::default(), || Box::new(decision.clone()));
+    for name in ["ended", "ended", "running"] {
+        node.idle(name);
+    }
+    node.runs.lock().remove("ended");
+    drop(decision);
+
+    node.decisions.forget_ended_groups();
+    assert_eq!((group.strong_count(), node.decisions.0.as_ref().unwrap().runs.lock().count()), (0, 1));
+
+    node.idle("running");
+    assert_eq!(node.all().await, ["not_due running x2", "not_due ended x2", "notified ended"]);
+    assert_eq!(node.restarted().all().await[1], "not_due ended x2");
+}
+
+#[tokio::test(start_paused = true)]
 async fn another_decision_ends_the_count() {
     let node = TestNode::new(CONFIG);
     for act in [TestNode::idle, TestNode::idle, TestNode::notify, TestNode::idle, TestNode::idle, TestNode::idle] {
