@@ -41,6 +41,8 @@ const CROWDED_GC_INTERVAL: Duration = Duration::from_secs(10);
 /// The time between two returns of free memory to the system while alerts take over half of their budget. An alert
 /// storm frees tens of megabytes a second, which the allocator would keep for a second or longer.
 const PURGE_INTERVAL: Duration = Duration::from_millis(250);
+/// How long those returns go on afterwards. Most memory is freed only when a storm's last groups have ended.
+const PURGE_AFTER_STORM: Duration = Duration::from_secs(60);
 
 /// The time between two checks of the secret files, which can appear and disappear without a reload.
 const SECRET_FILES_INTERVAL: Duration = Duration::from_secs(10);
@@ -196,11 +198,13 @@ async fn every<F: Future<Output = ()>>(interval: Duration, mut work: impl FnMut(
 }
 
 async fn purge_in_storms(alerts: Arc<Alerts>) {
+    let mut left = Duration::ZERO;
     loop {
-        tokio::time::sleep(CROWDED_GC_INTERVAL).await;
-        while alerts.memory_used() > alerts.memory_max() / 2 {
+        tokio::time::sleep(if left.is_zero() { CROWDED_GC_INTERVAL } else { PURGE_INTERVAL }).await;
+        let is_storm = alerts.memory_used() > alerts.memory_max() / 2;
+        left = if is_storm { PURGE_AFTER_STORM } else { left.saturating_sub(PURGE_INTERVAL) };
+        if !left.is_zero() {
             allocator::purge_all_workers();
-            tokio::time::sleep(PURGE_INTERVAL).await;
         }
     }
 }
