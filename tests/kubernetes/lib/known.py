@@ -11,6 +11,7 @@ BOUNDS = {
     "operator-seal": {"late expiry": 14},
     # The last pod finds only old addresses in DNS, and notifies of new alerts until it meets its peers.
     "operator-restart": {"duplicate": 2},
+    "operator-to": {"duplicate": 3},
 }
 
 
