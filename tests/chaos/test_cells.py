@@ -10,12 +10,53 @@ import yaml
 sys.path.insert(1, str(pathlib.Path(__file__).resolve().parent.parent))
 
 from lib import cells, events
+from lib.oracle import Oracle
 from lib.setups import FALLBACK_ROUTE, SETUPS
+
+
+def page(at, group, **statuses):
+    alerts = [
+        {"status": status, "labels": {"instance": key, "group": group}, "annotations": {"episode": "1"}}
+        for key, status in statuses.items()
+    ]
+    status = "firing" if "firing" in statuses.values() else "resolved"
+    message = {"receiver": "pager", "groupKey": group, "status": status, "alerts": alerts}
+    return {"t": at, "done": at, "node": "n0", "accepted": True, "aborted": False, "code": 200, "msg": message}
+
+
+class Restart(unittest.TestCase):
+    """During a node's outage, `quiet` is silenced and begins, and one alert of `swap` replaces the other."""
+
+    RIGHT = (page(5, "swap", old="firing"), page(45, "swap", old="resolved", new="firing"))
+
+    def harms(self, *log, mute=("quiet",)):
+        labels = {"old": {"group": "swap"}, "new": {"group": "swap"}, "silenced": {"group": "quiet"}}
+        oracle = Oracle()
+        oracle.record(0, [("old", 1)], labels, True)
+        oracle.record(32, [("silenced", 1), ("new", 1)], labels, True)
+        oracle.record(32, [("old", 1)], labels, False)
+
+        run = {"facts": oracle.facts, "silenced": [(group, 31) for group in mute], "mute": mute, "log": log}
+        return cells.harms_of(cells.judge(run, []))
+
+    def test_only_the_silence_excuses_that_nobody_was_told(self):
+        self.assertEqual(self.harms(*self.RIGHT), {})
+        self.assertEqual(self.harms(*self.RIGHT, mute=()), {"untold": 1, "lost": 1})
+        self.assertEqual(self.harms(self.RIGHT[0]), {"untold": 1, "lost": 2})
+
+    def test_a_page_under_the_silence_is_false(self):
+        self.assertEqual(self.harms(*self.RIGHT, page(53, "quiet", silenced="firing")), {"false": 1})
+
+    def test_a_copy_of_a_peers_page_is_a_duplicate(self):
+        self.assertEqual(self.harms(*self.RIGHT, page(53, "swap", old="resolved", new="firing")), {"duplicate": 1})
+
+    def test_the_old_end_alone_is_false(self):
+        self.assertEqual(self.harms(*self.RIGHT, page(53, "swap", old="resolved")), {"false": 1})
 
 
 class Cells(unittest.TestCase):
     def test_a_cell_has_only_the_harms_that_the_oracle_counted(self):
-        clean = cells.judge({"facts": [], "silenced": [], "log": []}, [])
+        clean = cells.judge({"facts": [], "silenced": [], "mute": [], "log": []}, [])
         self.assertEqual(cells.harms_of(clean), {})
         found = cells.harms_of(clean | {"stale_firing": 1, "spurious_notifications": 2, "misrouted": 1})
         self.assertEqual(cells.text(found), "1 wrong-site, 3 false")

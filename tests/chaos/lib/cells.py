@@ -30,10 +30,13 @@ KNOWN_FILE = pathlib.Path(__file__).parent.parent / "known.toml"
 
 
 def judge(notifications: dict[str, Any], fallback_log: list[told.Request]) -> dict[str, Any]:
+    """The groups in `mute` were silenced before their alerts began, so no page of theirs is due."""
     oracle = Oracle.load(notifications)
-    result = oracle.judge(notifications["log"])
+    result = oracle.judge(notifications["log"], mute_groups=notifications["mute"])
     result["missed_calls"] = len(incidents.missed_calls(oracle.facts, notifications["log"], GROUP_INTERVAL_S))
-    return result | told.judge(oracle.facts, fallback_log, told.Timers(GROUP_WAIT_S, GROUP_INTERVAL_S))
+
+    audible = [fact for fact in oracle.facts if fact["group"] not in notifications["mute"]]
+    return result | told.judge(audible, fallback_log, told.Timers(GROUP_WAIT_S, GROUP_INTERVAL_S))
 
 
 def judge_run(folder: pathlib.Path) -> dict[str, Any]:

@@ -49,6 +49,15 @@ NEW_ROUTE_LOAD = [
 # A node may hold a "resolved" for this long after its start, and a first page may take this long.
 WAIT_S = 120
 MIN_READY_S = 10
+# A single restart is timed so that the node returns soon after each slow way in which peers may search for it: a timer
+# of 10 s that runs from their start, delays that double from 1 s, and a lookup every 15 s. Those peers are over a minute
+# old, because a young node searches faster.
+STOP_AFTER_S = 30
+SLOW_TIMER_S = 10
+PAST_SLOW_TIMER_S = 3
+OUTAGE_S = 20
+# The rule of one alert has its turn this long after the node's return.
+POSTPONED_S = 10
 
 Change = tuple[int, str, range, bool]
 Event = Callable[[Installation], None]
@@ -139,6 +148,45 @@ def rollout(update: Callable[[Installation, Node], None]) -> Event:
     return event
 
 
+def restart_under_silence(setup: Installation, node: Node) -> None:
+    """The node misses a silence and some pages, and gets posts as soon as it is back.
+
+    If it notifies before it has met a peer, it sends `quiet` under the silence, repeats pages, and closes the incident
+    of `swap`, of whose second alert it has not heard.
+    """
+    setup.change("swap", range(1), FIRE)
+    setup.sleep(STOP_AFTER_S)
+    setup.sleep((setup.last_start + PAST_SLOW_TIMER_S - time.time()) % SLOW_TIMER_S)
+
+    peers = [other for other in setup.backends if other is not node]
+    if not peers:
+        setup.silence(node, "quiet")
+    setup.stop(node)
+    returns_at = time.time() + OUTAGE_S
+    if peers:
+        setup.silence(peers[0], "quiet")
+
+    setup.change("quiet", range(2), FIRE)
+    setup.change("swap", range(1, 2), FIRE)
+    setup.change("swap", range(1), END)
+    setup.sleep(returns_at - time.time())
+
+    if setup.setup.has_pods:
+        setup.replace_pod(node)
+    setup.sender.postponed = {f"{site}-swap-1" for site in setup.sites}
+    setup.start(node)
+    setup.sender.repeat()
+
+    setup.sleep(POSTPONED_S)
+    setup.sender.postponed = set()
+    setup.sender.repeat()
+
+
+def restart_without_first(setup: Installation) -> None:
+    setup.kill(setup.first)
+    restart_under_silence(setup, setup.members[-1])
+
+
 def change_route(setup: Installation) -> None:
     for site in setup.sites:
         setup.oracle.move(time.time(), f"{site}-split-1", 1)
@@ -176,6 +224,8 @@ DURING_LOAD: dict[str, Event] = {
     "none": lambda _: None,
     "node-dies": kill_first,
     "node-added": add_node,
+    "first-restarts": lambda setup: restart_under_silence(setup, setup.first),
+    "restart-without-first": restart_without_first,
     "rollout": rollout(lambda *_: None),
     "new-config": rollout(lambda _, node: node.write_config(config(repeat_interval="3h"))),
     "new-route": change_route,
@@ -192,4 +242,7 @@ EVENTS = [*DURING_LOAD, "sender-restart"]
 
 
 def makes_sense(setup: str, event: str) -> bool:
-    return len(SETUPS[setup].sites) > 1 or event not in ("firewall", "no-tcp", "no-udp")
+    sites = SETUPS[setup].sites
+    if event == "restart-without-first":
+        return sites.count(sites[0]) > 1
+    return len(sites) > 1 or event not in ("first-restarts", "firewall", "no-tcp", "no-udp")

@@ -28,6 +28,7 @@ class Sender:
         self.sent = collections.Counter()
         self.stopped = False
         self.down = False
+        self.postponed = set()      # the keys that are not repeated for now
         self.next_post = time.time() + interval
         self.pool = [n.name for n in env.nodes]    # the nodes that are posted to
         self.targets = lambda labels: self.pool    # asked for each rule group at each post
@@ -76,16 +77,20 @@ class Sender:
             self.alerts = {k: dict(a, start=now) for k, a in self.alerts.items() if a["resolved"] is None}
             self._enqueue(list(self.alerts), now)
 
+    def repeat(self):
+        """Post the firing and the recently resolved alerts again."""
+        now = time.time()
+        with self.lock:
+            keys = [k for k, a in self.alerts.items()
+                    if k not in self.postponed and (a["resolved"] is None or now - a["resolved"] < RESOLVED_RETENTION)]
+            if keys and not self.down:
+                self._enqueue(keys, now)
+
     def _tick(self):
         while not self.stopped:
             time.sleep(max(0.0, self.next_post - time.time()))
             self.next_post += self.interval
-            now = time.time()
-            with self.lock:
-                keys = [k for k, a in self.alerts.items()
-                        if a["resolved"] is None or now - a["resolved"] < RESOLVED_RETENTION]
-                if keys and not self.down:
-                    self._enqueue(keys, now)
+            self.repeat()
 
     def _loop(self, node):
         q = self.queues[node.name]

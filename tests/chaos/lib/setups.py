@@ -1,4 +1,4 @@
-"""The installations that the manual describes, and what an operator can do to one."""
+"""The installations that the manual and other people's guides describe, and what an operator can do to one."""
 
 import collections
 import dataclasses
@@ -64,11 +64,20 @@ class Posts(enum.Enum):
     KEPT = "through a balancer that keeps its connection while the node runs"
 
 
+class Peers(enum.Enum):
+    """What `--cluster.peer` names. Nodes that name only the first have Alertmanager's flags, and so no cluster secret."""
+
+    ALL = "all nodes"
+    FIRST = "the address of the first node, which itself names no peer"
+    FIRST_BY_NAME = "the first node's host name, on that node too. A name exists only while its node runs"
+
+
 @dataclasses.dataclass(frozen=True)
 class Setup:
     sites: tuple[str, ...]
     """The site of each node."""
     posts: Posts = Posts.TO_ALL
+    peers: Peers = Peers.ALL
     has_pods: bool = False
     """Pods have logins, no cluster secret, a headless name, and a new address and an empty disk at each start."""
 
@@ -81,7 +90,13 @@ SETUPS = {
     "kept": Setup(THREE, Posts.KEPT),
     "pods": Setup(THREE, has_pods=True),
     "sites": Setup(("east", "west")),
+    "star": Setup(THREE, peers=Peers.FIRST),
+    "compose": Setup(("east",) * 2, peers=Peers.FIRST_BY_NAME),
 }
+
+
+def host_name(node: Node) -> str:
+    return f"{node.name}.test"
 
 
 class Installation(Env):
@@ -93,6 +108,7 @@ class Installation(Env):
         self.sites = sorted(set(setup.sites))
         self.is_clustered = len(setup.sites) > 1
         self.posts_of_rule: collections.Counter[str] = collections.Counter()
+        self.mute: list[str] = []
         self.addresses_given = 0
         self.last_start = time.time()
 
@@ -112,7 +128,13 @@ class Installation(Env):
         for node in self.nodes:
             self.install(node)
         if setup.has_pods:
-            self.serve_dns()
+            self.serve_dns({"am.test": [node.host for node in self.members]})
+            self.peers = ["am.test:9094"]
+        elif setup.peers is Peers.FIRST_BY_NAME:
+            self.serve_dns({})
+            self.peers = [f"{host_name(self.first)}:9094"]
+        elif setup.peers is Peers.FIRST:
+            self.peers = [f"{self.first.host}:9094"]
 
     @property
     def first(self) -> Node:
@@ -134,11 +156,10 @@ class Installation(Env):
     def write_key(self, node: Node, key: str) -> None:
         pathlib.Path(node.dir, "url").write_text(f"{self.sink.url}/{self.site_of[node]}/{key}\n")
 
-    def serve_dns(self) -> None:
+    def serve_dns(self, records: dict[str, list[str]]) -> None:
         self.dns = net.Dns()
-        self.dns.records = {"am.test": [node.host for node in self.members]}
+        self.dns.records = records
         self.dns.start()
-        self.peers = ["am.test:9094"]
 
         resolver = pathlib.Path(self.dir, "resolv.conf")
         resolver.write_text(f"nameserver {net.HUB_IP}\noptions timeout:1 attempts:2\n")
@@ -154,7 +175,10 @@ class Installation(Env):
         if not self.is_clustered:
             return ["--cluster.listen-address="]
 
-        flags = ["--cluster.listen-address=0.0.0.0:9094", *(f"--cluster.peer={peer}" for peer in self.peers)]
+        peers = [] if self.setup.peers is Peers.FIRST and node is self.first else self.peers
+        flags = ["--cluster.listen-address=0.0.0.0:9094", *(f"--cluster.peer={peer}" for peer in peers)]
+        if self.setup.peers is not Peers.ALL:
+            return flags
         if self.setup.has_pods:
             return [*flags, "--web.config.file=web.yml"]
 
@@ -178,6 +202,9 @@ class Installation(Env):
             raise RuntimeError(f"the cluster did not form: {[node.cluster() for node in self.members]}")
 
     def start(self, node: Node) -> None:
+        if self.setup.peers is Peers.FIRST_BY_NAME:
+            self.dns.records[host_name(node)] = [node.host]
+
         node.start()
         self.last_start = time.time()
         if not self.wait_for(node.is_ready, 60, every=0.25):
@@ -187,10 +214,16 @@ class Installation(Env):
     def stop(self, node: Node) -> None:
         self.backends = [other for other in self.backends if other is not node]
         node.stop()
+        self.forget_name(node)
 
     def kill(self, node: Node) -> None:
         node.kill()
         self.backends = [other for other in self.backends if other is not node]
+        self.forget_name(node)
+
+    def forget_name(self, node: Node) -> None:
+        if self.setup.peers is Peers.FIRST_BY_NAME:
+            del self.dns.records[host_name(node)]
 
     def replace_pod(self, node: Node) -> None:
         node.wipe()
@@ -199,6 +232,14 @@ class Installation(Env):
         self.net.set_ip(node.name, node.host)
         self.sink.node_of_ip[node.host] = node.name
         self.update_dns_later()
+
+    def silence(self, node: Node, group: str) -> None:
+        """Silences a group of each site before its alerts begin, so that nobody is to be told of them."""
+        for site in self.sites:
+            name = f"{site}-{group}"
+            node.silence_group(name, comment=name)
+            self.oracle.silence(name, time.time())
+            self.mute.append(name)
 
     def change(self, group: str, members: range, firing: bool) -> None:
         """Lets these alerts of a group begin or end, at each site."""
