@@ -59,6 +59,7 @@ mod shadow;
 mod skip;
 mod stories;
 mod table;
+mod topologies;
 mod twin;
 mod without;
 
@@ -193,6 +194,7 @@ fn no_fault_makes_three_nodes_break_a_promise() {
     match class.as_deref() {
         Some("twin") => return twin::run(first..first + count, shrinks),
         Some("frozen") => return frozen::run(first..first + count),
+        Some("topologies") => return topologies::run(first..first + count),
         Some("mirror") => return mirror::run(first..first + count, shrinks),
         Some("mirror-outage") => return mirror::run_outage(first..first + count, shrinks),
         Some("calls") => return mirror::calls::run(first..first + count, shrinks),
