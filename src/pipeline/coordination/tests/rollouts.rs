@@ -279,3 +279,40 @@ async fn a_new_pod_closes_the_incident_once_it_has_the_other_end_or_after_two_mi
         assert!(matches!(closing, [message] if message.starts_with('/')), "{closing:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_old_end_of_an_alert_that_fires_again_elsewhere_does_not_close_the_incident() {
+    const OLD: &str = "
+route: {receiver: team, group_wait: 2s, group_interval: 6s, repeat_interval: 4h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+    const NEW: &str = "
+route: {receiver: team, group_wait: 2s, group_interval: 6s, repeat_interval: 3h}
+receivers: [{name: team, webhook_configs: [{url: 'http://127.0.0.1/'}]}]
+";
+
+    let mut world = World::named(["n0", "n1", "n2"], OLD, [0; 3]).await;
+    let post = |world: &World, node, name, start, lasts| {
+        let end = world.clock.now() + TimeDelta::seconds(lasts);
+        world.post_with_link(&[node], name, start, end, "http://prometheus/graph");
+    };
+    let start = world.clock.now();
+    post(&world, 0, "a", start, 240);
+    post(&world, 0, "b", start, 240);
+    world.pass(5.0).await;
+    post(&world, 1, "b", start, 0);
+    world.pass(8.0).await;
+
+    world.config = NEW;
+    world.end(0, secs(5.0)).await;
+    world.restart(0).await;
+    world.pass(1.0).await;
+    post(&world, 0, "a", start, 240);
+    post(&world, 1, "b", world.clock.now(), 240);
+    world.pass(16.0).await;
+    assert_eq!(world.messages().len(), 3, "{:?}", world.messages());
+
+    post(&world, 0, "a", start, 0);
+    world.pass(30.0).await;
+    assert!(world.messages().iter().all(|message| !message.starts_with('/')), "{:?}", world.messages());
+}
