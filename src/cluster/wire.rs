@@ -77,7 +77,6 @@ pub(super) enum Message {
     Digests(Digests),
     Records(Records),
     Settling(Settling),
-    Reconnect(Reconnect),
     Heartbeat(Heartbeat),
     Done,
     Unknown(u8),
@@ -186,12 +185,6 @@ pub(super) struct Settling {
 /// Tells the peers that the node `identity` is shutting down gracefully.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Leaving {
-    pub identity: Identity,
-}
-
-/// Asks a node that seems unreachable to dial the node `identity`, which sends this message, immediately.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Reconnect {
     pub identity: Identity,
 }
 
@@ -403,9 +396,10 @@ macro_rules! kinds {
     };
 }
 
+// 0.11.0 sends the kind 16, so no new message may have it.
 kinds! {
     3 Call, 4 Answer, 5 Notice, 6 Ack, 7 Deltas, 8 Compare, 9 Compared, 10 Leaving, 11 Hello, 12 Refused, 13 Digests,
-    14 Records, 15 Settling, 16 Reconnect, 17 Heartbeat,
+    14 Records, 15 Settling, 17 Heartbeat,
 }
 
 #[cfg(test)]

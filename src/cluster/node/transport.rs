@@ -197,7 +197,7 @@ impl Transport {
 
     /// Sends `message` in a datagram with the cluster's header, encrypted if there is a secret. Does nothing without a
     /// UDP socket.
-    pub fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
+    fn send_packet(&mut self, to: SocketAddr, message: &[u8]) {
         self.packets_sent += 1;
 
         let mut head = [0u8; PACKET_HEAD_BYTES];

@@ -16,5 +16,6 @@ pub mod mock_alertmanager;
 mod real;
 pub mod recorded;
 mod replacements;
+mod stars;
 mod transports;
 mod versions;

@@ -77,7 +77,9 @@ fn released_messages_are_read_and_written_unchanged() {
     let mut kinds = BTreeSet::new();
     let mut identities = BTreeSet::new();
     for (bytes, message) in RELEASE_0_10_0.messages() {
-        assert_eq!(message.encode(), bytes.to_vec(), "{message:?}");
+        // This kind asked a peer to cut its backoff short, and there is no backoff any more.
+        let is_ignored = matches!(message, Message::Unknown(16));
+        assert!(is_ignored || message.encode() == bytes, "{message:?}");
 
         kinds.insert(bytes[0]);
         match message {

@@ -183,7 +183,12 @@ pub(super) const FLAGS: &[Flag] = &[
     flag("cluster.probe-timeout", Duration, "500ms", "How long an answer to a probe is waited for."),
     flag("cluster.probe-interval", Duration, "1s", "Time between probes."),
     flag("cluster.settle-timeout", Duration, "1m0s", "Limit of the time to settle before notifications."),
-    flag("cluster.reconnect-interval", Duration, "10s", "Time between attempts to reach lost peers."),
+    flag(
+        "cluster.reconnect-interval",
+        Duration,
+        "10s",
+        "Lost peers are tried every second, or twice a second if this is at most 500ms.",
+    ),
     flag("cluster.reconnect-timeout", Duration, "6h0m0s", "How long lost peers are tried."),
     flag("cluster.tls-config", Text, "", "File that enables mutual TLS between nodes."),
     flag(

@@ -207,9 +207,6 @@ fn the_second_peer_is_a_fixed_address_of_the_first_pod() {
     assert_eq!(spec["selector"]["statefulset.kubernetes.io/pod-name"], "carillon-0");
     assert_eq!(spec["publishNotReadyAddresses"], true);
     assert_eq!(spec["ports"], base("service-headless.yaml")["spec"]["ports"]);
-
-    let cluster = options(&args(&overlay("statefulset.yaml"))).cluster.unwrap();
-    assert_eq!(cluster.reconnect_interval.as_secs(), 1);
 }
 
 #[test]

@@ -36,8 +36,6 @@ spec:
             # One name for all pods: whatever it resolves to is a peer, and it is looked up again and again.
             - --cluster.peer=carillon-headless:9094
             - --cluster.peer=carillon-first:9094
-            # If carillon-0 starts last, the others would try its Service again only after 10 s.
-            - --cluster.reconnect-interval=1s
             - --cluster.label=$(POD_NAMESPACE)/carillon
             - --cluster.secret-file=/etc/alertmanager/cluster-secret/secret
             - --cluster.reconnect-timeout=5m
