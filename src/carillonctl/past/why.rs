@@ -265,13 +265,16 @@ async fn unrecorded(server: &Server, query: &[QueryParam]) -> Result<BTreeMap<St
     struct Found {
         ended: BTreeMap<String, BTreeMap<String, String>>,
         dropped: Vec<String>,
+        #[serde(default)]
+        gaps: Vec<String>,
     }
 
     let text = server.fetch_text("/why", query).await?;
-    let Found { ended, dropped } = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
+    let Found { ended, dropped, gaps } = serde_json::from_str(&text).map_err(CtlError::NotJson)?;
     if ended.is_empty() {
         let text = "no alert matches, now or in the decision log".to_owned();
-        return Err(CtlError::NoAlert { text: dropped.iter().fold(text, |text, line| text + "\n" + line), hint: None });
+        let caveats = dropped.into_iter().chain(gaps.iter().map(|gap| format!("Incomplete: {gap}")));
+        return Err(CtlError::NoAlert { text: caveats.fold(text, |text, line| text + "\n" + &line), hint: None });
     }
 
     Ok(ended.into_iter().map(|(fingerprint, labels)| (fingerprint, parse::labels(&labels))).collect())

@@ -34,7 +34,7 @@ use crate::{
             severities::Severity,
             shared::{
                 distinct::Names,
-                search::{Choice, Search, gaps},
+                search::{Choice, Search, gaps, name_missing_nodes},
             },
         },
     },
@@ -120,19 +120,21 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
     // `carillonctl why` asks here for the resolved and dropped alerts, which neither the API nor a decision has.
     if field("format") == "json" {
         let since = parse_time(field("since")).ok();
-        let history = MergedHistory::read(
+        let mut history = MergedHistory::read(
             cx.decisions(),
             &Query { since, ..search.query.clone() },
             Depth::Firings,
             request.time.now,
         )
         .await;
+        name_missing_nodes(cx, &mut history);
+
         let recorded = history.alerts.iter().map(|(alert, timeline)| (*alert, timeline.labels.clone()));
         let stored =
             ended(alerts, &search, request.time.now).map(|entry| (entry.fingerprint(), entry.labels().clone()));
         let ended: BTreeMap<String, Labels> =
             stored.chain(recorded).take(ROWS).map(|(alert, labels)| (alert.to_string(), labels)).collect();
-        return json(&serde_json::json!({ "ended": ended, "dropped": dropped }));
+        return json(&serde_json::json!({ "ended": ended, "dropped": dropped, "gaps": gaps(&request.time, &history) }));
     }
 
     let mut history = search.history(cx, Depth::Firings).await;
