@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, Offset, TimeDelta, Timelike, Utc};
+use chrono::{DateTime, Datelike, FixedOffset, NaiveDate, NaiveDateTime, Offset, TimeDelta, Timelike, Utc};
 
 use super::layout;
 use crate::{
@@ -60,6 +60,15 @@ impl Zone {
                 (offset.seconds, offset.name)
             }
         }
+    }
+
+    /// Returns the moment at which the zone's clocks show `local`, as Go's `time.Date` finds it: the offset at `local`,
+    /// read as UTC, gives a first guess, and the offset at that guess counts. So a time that is skipped or repeated
+    /// becomes the later of its two readings east of Greenwich, and the earlier one west of it.
+    fn moment_of(&self, local: NaiveDateTime) -> Option<Time> {
+        let as_utc = local.and_utc();
+        let by_offset_at = |at: Time| as_utc.checked_sub_signed(TimeDelta::seconds(self.offset(at).0.into()));
+        by_offset_at(by_offset_at(as_utc)?)
     }
 
     /// Implements Go's `Location.String`.
@@ -147,7 +156,7 @@ impl Moment {
     }
 
     pub fn add_date(&self, years: i64, months: i64, days: i64) -> Self {
-        let (local, seconds, _) = self.local();
+        let (local, _, _) = self.local();
         let month_index = i64::from(local.month0()).saturating_add(months);
         let year = i64::from(local.year()).saturating_add(years).saturating_add(month_index.div_euclid(12));
         let month = u32::try_from(month_index.rem_euclid(12) + 1).unwrap_or(1);
@@ -157,8 +166,8 @@ impl Moment {
             .and_then(|year| NaiveDate::from_ymd_opt(year, month, 1))
             .zip(TimeDelta::try_days(days.saturating_add(i64::from(local.day0()))))
             .and_then(|(first, days)| first.checked_add_signed(days))
-            .and_then(|date| date.and_time(local.time()).checked_sub_signed(TimeDelta::seconds(i64::from(seconds))));
-        Moment { at: moved.map_or(self.at, |naive| naive.and_utc()), zone: self.zone.clone() }
+            .and_then(|date| self.zone.moment_of(date.and_time(local.time())));
+        Moment { at: moved.unwrap_or(self.at), zone: self.zone.clone() }
     }
 
     /// Implements Go's `Time.GoString`.
@@ -202,4 +211,31 @@ impl fmt::Display for Moment {
 /// Formats `nanos` as Go prints a duration, such as `1h0m0s`.
 pub fn duration_text(nanos: i64) -> String {
     format_go_duration(TimeDelta::nanoseconds(nanos))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The results are those of Alertmanager 0.33.1.
+    #[test]
+    fn add_date_keeps_the_time_of_day_across_a_change_of_the_clocks() {
+        for (zone, start, [years, months, days], wanted) in [
+            ("Europe/Berlin", "2026-03-28T08:00:00Z", [0, 0, 1], "2026-03-29 09:00:00 +0200 CEST"),
+            ("Europe/Berlin", "2026-01-31T22:30:00Z", [1, 5, 0], "2027-07-01 23:30:00 +0200 CEST"),
+            ("America/New_York", "2026-03-28T08:00:00Z", [0, -1, 0], "2026-02-28 04:00:00 -0500 EST"),
+            // Skipped times.
+            ("Europe/Berlin", "2026-03-28T01:30:00Z", [0, 0, 1], "2026-03-29 03:30:00 +0200 CEST"),
+            ("America/New_York", "2026-03-07T07:30:00Z", [0, 0, 1], "2026-03-08 01:30:00 -0500 EST"),
+            ("Europe/London", "2026-03-28T01:30:00Z", [0, 0, 1], "2026-03-29 02:30:00 +0100 BST"),
+            ("Australia/Lord_Howe", "2026-10-02T15:45:00Z", [0, 0, 1], "2026-10-04 02:45:00 +1100 +11"),
+            // Repeated times.
+            ("Europe/Berlin", "2026-10-24T00:30:00Z", [0, 0, 1], "2026-10-25 02:30:00 +0100 CET"),
+            ("Europe/Berlin", "2026-10-25T00:30:00Z", [0, 0, 0], "2026-10-25 02:30:00 +0100 CET"),
+            ("America/New_York", "2026-11-02T06:30:00Z", [0, 0, -1], "2026-11-01 01:30:00 -0400 EDT"),
+        ] {
+            let moment = Moment { at: start.parse().unwrap(), zone: Zone::load(zone).unwrap() };
+            assert_eq!(moment.add_date(years, months, days).to_string(), wanted, "{zone} {start}");
+        }
+    }
 }
