@@ -25,6 +25,7 @@ use crate::{
     },
     go::text::format_prometheus_duration,
     history::decision_log,
+    net::web_file::WebFile,
     template::Templates,
 };
 
@@ -93,6 +94,11 @@ const TLS_PEERS: &str = "servers and clients are not contacted. A few that Alert
 const SILENCED_ENDS: &str = "unlike Alertmanager, Carillon sends the \"resolved\" of a notified alert during its silence, so that \
                              the incident closes (docs/on-call.md). With --no-silences.send-resolved it waits for the silence's end";
 
+const LOGINS_WITHOUT_SECRET: &str = "without --cluster.secret-file, this node shares its alerts and history only with the peers that \
+                                     its own --cluster.peer leads to. Any other node cannot take over an alert that only this one \
+                                     has, and its history is incomplete. So name all nodes on each node, not only a first one, or \
+                                     set the secret after the last Alertmanager is replaced";
+
 /// The default configuration file of Debian's and Ubuntu's Alertmanager package, whose default paths differ from
 /// upstream's.
 const DEBIAN_CONFIG: &str = "/etc/prometheus/alertmanager.yml";
@@ -160,6 +166,11 @@ fn print_conclusion(report: &Report, out: &mut dyn Write) -> Result<(), CtlError
 
 fn start_delay_flag() -> String {
     format!("--dispatch.start-delay={}", format_prometheus_duration(START_DELAY))
+}
+
+fn has_logins(options: &Options) -> bool {
+    let file = options.web.config_file.clone().map(WebFile::new);
+    file.is_some_and(|file| file.current().is_ok_and(|settings| settings.asks_for_login()))
 }
 
 fn part_of(error: &StartError) -> &'static str {
@@ -294,7 +305,7 @@ impl Report {
 
         if let (Some(cluster), Some(advertised)) = (&options.cluster, advertised) {
             writeln!(out, "\nCluster")?;
-            self.cluster(cluster, *advertised);
+            self.cluster(cluster, *advertised, has_logins(options));
             self.print(out)?;
         }
         Ok(())
@@ -388,7 +399,7 @@ impl Report {
         }
     }
 
-    fn cluster(&mut self, cluster: &ClusterOptions, advertised: SocketAddr) {
+    fn cluster(&mut self, cluster: &ClusterOptions, advertised: SocketAddr, has_logins: bool) {
         let is_local = advertised.ip().is_unspecified() || advertised.ip().is_loopback();
         if is_local && !cluster.peers.is_empty() {
             let text = format!("other machines cannot reach {advertised}; for them, set --cluster.advertise-address");
@@ -400,6 +411,9 @@ impl Report {
         if cluster.secret_file.is_some() {
             let text = "Alertmanagers cannot join a node that has it, so both would notify. Set it after the last one is replaced";
             return self.add(Severity::Note, "--cluster.secret-file", text);
+        }
+        if has_logins && cluster.tls_config.is_none() {
+            self.add(Severity::Note, "logins", LOGINS_WITHOUT_SECRET);
         }
         if cluster.peers.is_empty() {
             let text =
@@ -518,6 +532,30 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let result = runtime.block_on(async { run(&args, &Context::new(globals).unwrap(), &mut out).await });
         (String::from_utf8(out).unwrap(), result.is_ok())
+    }
+
+    #[test]
+    fn logins_without_a_secret_get_a_note_on_every_node_of_a_star() {
+        let dir = tempfile::tempdir().unwrap();
+        let flag = |name: &str, text: &str| {
+            fs::write(dir.path().join(name), text).unwrap();
+            format!("--{name}={}", dir.path().join(name).display())
+        };
+        let first = [
+            flag("config.file", "route: {receiver: r}\nreceivers: [{name: r}]\n"),
+            format!("--storage.path={}", dir.path().join("data").display()),
+            "--cluster.listen-address=127.0.0.1:9094".to_owned(),
+        ];
+        let has_note = |more: &[&str]| {
+            let (text, good) = migrate(&[first.to_vec(), more.iter().map(ToString::to_string).collect()].concat());
+            assert!(good, "{text}");
+            text.contains("note  logins: without --cluster.secret-file")
+        };
+
+        let logins = flag("web.config.file", &format!("basic_auth_users: {{a: '{}'}}", bcrypt::hash("b", 4).unwrap()));
+        assert!(has_note(&[&logins]) && has_note(&[&logins, "--cluster.peer=127.0.0.2:9094"]));
+        assert!(!has_note(&[&logins, &flag("cluster.secret-file", &"0123456789abcdef".repeat(4))]));
+        assert!(!has_note(&[&flag("web.config.file", "{}")]));
     }
 
     #[test]
