@@ -32,8 +32,8 @@ pub struct Conduct {
     pub retried: &'static [u16],
     /// Everything is tried again, with the reason `other`.
     pub always_retried: bool,
-    /// Without an answer, another attempt is made.
-    pub retried_without_response: bool,
+    /// How far an attempt has got if its first request has no answer.
+    pub progress_without_response: Progress,
     pub reason_without_response: FailureReason,
 }
 
@@ -43,7 +43,7 @@ pub const STANDARD: Conduct = Conduct {
     success: || Answer::status(200),
     retried: &[429],
     always_retried: false,
-    retried_without_response: true,
+    progress_without_response: Progress::Ambiguous,
     reason_without_response: FailureReason::Other,
 };
 
@@ -117,12 +117,8 @@ impl Conduct {
     async fn no_answer_is_no_verdict(&self) {
         let (vendor, notifier) = self.vendor(Answer::none()).await;
         let error = notifier.notify(&firing()).await.unwrap_err();
-        assert_eq!(
-            (error.retry, error.reason),
-            (self.retried_without_response, self.reason_without_response),
-            "{error}"
-        );
-        assert_eq!(error.progress, Progress::Ambiguous);
+        assert_eq!((error.retry, error.reason), (true, self.reason_without_response), "{error}");
+        assert_eq!(error.progress, self.progress_without_response);
         assert!(error.message.contains("<redacted>") && !error.message.contains("127.0.0.1"), "{error}");
 
         // The pipeline bounds an attempt; an answer that comes later changes nothing.
@@ -139,7 +135,7 @@ impl Conduct {
         let nobody = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
         let unreachable = build(&(self.config)(&nobody.to_string()));
         let error = unreachable.notify(&firing()).await.unwrap_err();
-        assert_eq!((error.retry, error.progress), (self.retried_without_response, Progress::NotSent), "{error}");
+        assert_eq!((error.retry, error.progress), (true, Progress::NotSent), "{error}");
     }
 
     /// The vendor echoes the request in every kind of error response.

@@ -230,14 +230,55 @@ async fn in_version_3_a_description_is_a_document() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_cannot_be_read_is_final() {
+async fn a_search_whose_answer_cannot_be_read_is_retried() {
     let vendor = Vendor::start(|_| Answer::status(200).body("<html>")).await;
     let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
-    assert_eq!((error.retry, error.reason, error.progress), (false, FailureReason::Other, Progress::NotSent));
+    assert_eq!((error.retry, error.reason, error.progress), (true, FailureReason::Other, Progress::NotSent));
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_the_calls_without_an_answer_only_the_writes_are_not_retried() {
+    for (broken, has_issue, is_retried) in [
+        ("POST /rest/api/2/search", false, true),
+        ("POST /rest/api/2/issue", false, false),
+        ("PUT /rest/api/2/issue/OPS-1", true, false),
+        ("GET /rest/api/2/issue/OPS-1/transitions", true, true),
+        ("POST /rest/api/2/issue/OPS-1/transitions", true, false),
+    ] {
+        let closed = json!({"key": "OPS-1", "fields": {"status": {"statusCategory": {"key": "done"}}}});
+        let issues = Vec::from_iter(has_issue.then_some(closed));
+        let answer = Answer::status(200).json(json!({"issues": issues, "transitions": [{"id": "1", "name": "Open"}]}));
+        let vendor =
+            Vendor::start(move |seen| if seen.line() == broken { Answer::none() } else { answer.clone() }).await;
+
+        let notifier = build(&config_with(&vendor.address.to_string(), ", reopen_transition: Open"));
+        let error = notifier.notify(&firing()).await.unwrap_err();
+        assert_eq!((vendor.last().line().as_str(), error.retry), (broken, is_retried), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lookup_of_the_remembered_issue_that_may_succeed_later_makes_no_second_issue() {
+    for (lookup, is_retried) in [(Answer::none(), true), (Answer::status(503), true), (Answer::status(404), false)] {
+        let vendor = Vendor::start(move |seen| match seen.method.as_str() {
+            "GET" => lookup.clone(),
+            _ => Answer::status(200).json(json!({"issues": [], "key": "OPS-7"})),
+        })
+        .await;
+        let notifier = build(&config(&vendor.address.to_string()));
+        let receipt = notifier.notify(&firing()).await.unwrap();
+
+        let outcome =
+            notifier.notify(&Notification { receiver_data: receipt.receiver_data.unwrap(), ..update() }).await;
+        let made = vendor.lines().iter().filter(|line| *line == "POST /rest/api/2/issue").count();
+        assert_eq!((outcome.is_err_and(|error| error.retry), made), (is_retried, if is_retried { 1 } else { 2 }));
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn vendor_failures_are_handled() {
     let success = || Answer::status(200).json(json!({"issues": []}));
-    Conduct { config, success, retried: &[429], retried_without_response: false, ..STANDARD }.check().await;
+    Conduct { config, success, retried: &[429], progress_without_response: Progress::NotSent, ..STANDARD }
+        .check()
+        .await;
 }

@@ -131,15 +131,27 @@ async fn a_failing_template_counts_as_a_template_error() {
 async fn without_a_token_nothing_is_sent() {
     for (answer, says) in [
         (Answer::status(200).json(json!({"errcode": 40001})), "invalid APISecret for CorpID: corp 1"),
-        (Answer::status(502).body("<html>"), "could not read the answer to gettoken (status 502): <html>"),
+        (Answer::status(403).body("<html>"), "could not read the answer to gettoken (status 403): <html>"),
     ] {
         let vendor = Vendor::start(move |_| answer.clone()).await;
         is_unsendable(&*build(&config(&vendor.address.to_string())), &firing(), says).await;
         assert_eq!(vendor.seen().len(), 1);
     }
-    let vendor = Vendor::start(|_| Answer::none()).await;
-    let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
-    assert_eq!((error.retry, error.progress), (true, Progress::NotSent));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_token_that_may_be_given_later_is_asked_for_again() {
+    for (answer, wait) in [
+        (Answer::none(), None),
+        (Answer::status(200).body("<html>"), None),
+        (Answer::status(502).body("<html>"), None),
+        (Answer::status(503).json(json!({"fault": "busy"})), None),
+        (Answer::status(429).header("retry-after", "17"), Some(Duration::from_secs(17))),
+    ] {
+        let vendor = Vendor::start(move |_| answer.clone()).await;
+        let error = build(&config(&vendor.address.to_string())).notify(&firing()).await.unwrap_err();
+        assert_eq!((error.retry, error.progress, error.retry_after), (true, Progress::NotSent, wait), "{error}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

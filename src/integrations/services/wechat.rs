@@ -229,18 +229,28 @@ impl WeChat {
         // The message itself has not been sent yet, however this call fails.
         let not_sent = |error: NotifyError| NotifyError { progress: Progress::NotSent, ..error };
         let response = self.sender.exchange(Request::get(url)).await.map_err(not_sent)?;
+        let status = response.status;
+        let failure = http_status::check(&response, &[429], self.sender.now()).err();
+        let is_passing = failure.as_ref().is_none_or(|failure| failure.retry);
+        let retry_after = failure.and_then(|failure| failure.retry_after);
+
         let reply: Reply = serde_json::from_slice(&response.body).map_err(|error| {
-            let status = response.status;
             // The body of a successful response may contain a token, which is not yet registered for redaction.
             let reason = if status < 300 { error.to_string() } else { http_status::reason_or_body(&response, "") };
-            http_status::unsendable(format!("could not read the answer to gettoken (status {status}): {reason}"))
+            let message = format!("could not read the answer to gettoken (status {status}): {reason}");
+            NotifyError { retry: is_passing, retry_after, ..http_status::unsendable(message) }
         })?;
 
         if reply.access_token.is_empty() {
             let mut error = not_sent(refusal(&reply));
-            if reply.errcode == 0 && response.status >= 300 {
-                error.message = http_status::unexpected_status(&response, "");
+            if status >= 300 {
+                error.retry |= is_passing;
+                error.retry_after = error.retry_after.max(retry_after);
+                if reply.errcode == 0 {
+                    error.message = http_status::unexpected_status(&response, "");
+                }
             }
+
             let what = if reply.errcode == WRONG_SECRET { "invalid APISecret" } else { "no token" };
             return Err(NotifyError { message: format!("{what} for CorpID: {corporation}: {error}"), ..error });
         }
