@@ -275,7 +275,7 @@ impl Expansion {
             let is_it = |place: &&Place| {
                 place.path == fault.path || (fault.line == Some(place.line) && fault.path.ends_with(&place.key))
             };
-            let is_about_value = fault.allowed_keys.is_empty();
+            let is_about_value = fault.kind != FaultKind::UnknownKey;
 
             if is_about_value && let Some(place) = expanded.iter().find(is_it) {
                 let names: Vec<&str> = VARIABLE.find_iter(&place.value).map(|found| found.as_str()).collect();

@@ -124,6 +124,42 @@ fn all_wrong_keys_are_reported_at_once() {
 }
 
 #[test]
+fn a_secret_that_a_typing_error_has_made_a_key_is_not_quoted() {
+    for (entry, said) in [
+        ("{routing_key:hush}", "line 2: field routing_key:... not found in type pagerduty_configs: put a space after"),
+        ("{group: g, routing_key:hush}", "field routing_key:... not found"),
+        ("{group: g, routing_kye:hush}", "field routing_kye:... not found"),
+        ("{routing_key:'hush'}", "put a space after the colon"),
+        ("{'routing_key:hush': x}", "put a space after the colon"),
+        ("{routing_key:\u{a0}hush}", "no-break space"),
+        ("{url:https://host/hush}", "field url:... not found"),
+        ("{<<: {routing_key:hush}}", "put a space after the colon"),
+        ("routing_key:hush", "cannot unmarshal !!str into pagerduty_configs: put a space after the colon"),
+        ("{group: g, routing_key hush}", "field routing_key ... not found"),
+        ("{routing_key=hush}", "put a colon and a space after the key"),
+        ("{routing_key\u{ff1a}hush}", "put a colon and a space after the key"),
+        ("{routing_key:hush,hush}", "put a space after the colon"),
+        ("{routing_key: x,hush!x}", "put a value that has a comma in quotes"),
+        ("{routing_key: x, grup: null}", "field grup not found"),
+        ("{routing key: x}", "field routing key not found"),
+    ] {
+        let text = format!("route: {{receiver: r}}\nreceivers: [{{name: r, pagerduty_configs: [{entry}]}}]");
+        let error = parse(&text, Path::new(""), &LoadOptions::default()).unwrap_err();
+        assert!(error.to_string().contains(said) && !format!("{error:?}").contains("hush"), "{entry}: {error:?}");
+    }
+}
+
+#[test]
+fn a_missing_space_that_breaks_the_syntax_is_pointed_out() {
+    for (keys, line) in [("receiver:hush\n  continue: false", 2), ("continue: false\n  receiver:hush", 3)] {
+        let error = refused(&format!("route:\n  {keys}\n{RECEIVERS}"));
+        assert!(error.ends_with(&format!("put a space after the colon in line {line}")), "{error}");
+        assert!(!error.contains("hush"), "{error}");
+    }
+    assert!(!refused("route:\n  receiver: r\n  http://host\n").contains("space"));
+}
+
+#[test]
 fn a_failed_check_names_the_line_or_the_receiver() {
     let slack = "route: {receiver: r}\nreceivers:\n- name: r\n  slack_configs:\n  - fields:\n    - title: x\n";
     assert_eq!(refused(slack), "missing value in Slack field configuration (line 6)");

@@ -284,7 +284,8 @@ fn status_locates_the_error_of_a_failed_reload_and_quotes_nothing_from_the_files
         write(MAIN, GOOD);
         write(file, &text);
         let (code, answer) = server.post("/-/reload", &json!({})).unwrap();
-        assert!(code == 500 && answer.contains("s3cret"), "{text}: {answer}");
+        let is_quoted = !says.ends_with("unknown key");
+        assert_eq!((code, answer.contains("s3cret")), (500, is_quoted), "{text}: {answer}");
 
         let page = server.text("/status").replace("<wbr>", "");
         assert!(page.contains(says) && !page.contains("s3cret"), "{text}: {page}");

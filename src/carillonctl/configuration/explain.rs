@@ -189,7 +189,7 @@ mod tests {
         );
 
         let shown = explained("route:\n  receiver:team\nreceivers: [{name: team}]\n");
-        assert!(shown.contains("into route\n    allowed: keys with their values, with a space"), "{shown}");
+        assert!(shown.contains("into route: put a space after the colon\n    allowed: keys with their"), "{shown}");
     }
 
     #[test]

@@ -13,6 +13,7 @@ use super::{
     fault::{FAULTS_MAX, Fault, FaultKind, push_step},
     scalar::{self, Scalar},
     tree::{Kind, NodeId, Tag, Tree},
+    wrong_key::{MISSING_SPACE, WrongKey},
 };
 
 /// The maximum share of nodes that may come from alias expansion in a small document, as a guard against alias bombs.
@@ -469,11 +470,17 @@ impl<'t> Decoder<'t> {
     /// # Errors
     /// A fatal error has stopped the decoding of the document.
     pub fn structure<T: Structure>(&mut self, view: &View<'t>, line: u32, into: &mut T) -> Result<bool, Stop> {
-        let View::Map(entries) = view else { return Ok(self.mismatch(view, line, T::LABEL)) };
-
         let keys = T::keys();
+        let entries = match view {
+            View::Map(entries) => *entries,
+            View::Scalar { text, .. } if text.split_once(':').is_some_and(|(key, _)| keys.contains(&key)) => {
+                return Ok(self.mismatch(view, line, &format!("{}: {MISSING_SPACE}", T::LABEL)));
+            }
+            _ => return Ok(self.mismatch(view, line, T::LABEL)),
+        };
+
         let mut seen = vec![false; keys.len()];
-        for (key, value) in *entries {
+        for (position, (key, value)) in entries.iter().enumerate() {
             let key_line = self.tree.line(*key);
             if self.is_merge(*key) {
                 self.merge(*value, |decoder, view, line| decoder.structure(&view, line, into))?;
@@ -485,13 +492,9 @@ impl<'t> Decoder<'t> {
                 continue;
             }
             let Some(index) = keys.iter().position(|known| *known == name) else {
-                self.key_issue(
-                    key_line,
-                    &name,
-                    FaultKind::UnknownKey,
-                    format!("field {name} not found in type {}", T::LABEL),
-                    &keys,
-                );
+                let follows_comma =
+                    entries[..position].last().is_some_and(|(before, _)| self.line(*before) == key_line);
+                self.unknown_key::<T>(&name, key_line, *value, follows_comma);
                 continue;
             };
 
@@ -513,6 +516,26 @@ impl<'t> Decoder<'t> {
         }
 
         Ok(true)
+    }
+
+    /// Records that `T` has no `key`. The error leaves out what may belong to a secret: a value that has become a part
+    /// of the key, and a word without a value after a comma, as in `{password: ONE,TWO}`.
+    fn unknown_key<T: Structure>(&mut self, key: &str, line: u32, value: NodeId, follows_comma: bool) {
+        let keys = T::keys();
+        // The parser reports an absent value as `~`.
+        let has_value = !matches!(self.tree.kind(value), Kind::Scalar { text, plain: true, .. } if &**text == "~");
+        let shown = if has_value { WrongKey::with_value(key) } else { WrongKey::new(key) };
+
+        let is_mistyped_entry =
+            shown.is_cut() && (keys.contains(&shown.name) || key[shown.name.len()..].starts_with(':'));
+        if follows_comma && !has_value && !is_mistyped_entry {
+            let reason = format!("field without a value in type {}: put a value that has a comma in quotes", T::LABEL);
+            return self.key_issue(line, "", FaultKind::UnknownKey, reason, &[]);
+        }
+
+        let reason = format!("field {shown} not found in type {}{}", T::LABEL, shown.advice());
+        let allowed: &[&str] = if keys.contains(&shown.name) { &[] } else { &keys };
+        self.key_issue(line, shown.name, FaultKind::UnknownKey, reason, allowed);
     }
 
     /// Returns the entries of the map `id` in the order in which [`Self::structure`] reads them, with each merge key

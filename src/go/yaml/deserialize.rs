@@ -10,7 +10,7 @@ use serde::de::{
 };
 
 use super::{
-    Kind, NodeId, SyntaxError, Tree,
+    Kind, NodeId, SyntaxError, Tree, WrongKey,
     scalar::{self, Scalar},
 };
 
@@ -33,6 +33,12 @@ pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, SyntaxError> {
 impl de::Error for SyntaxError {
     fn custom<T: fmt::Display>(reason: T) -> Self {
         SyntaxError { line: 0, reason: reason.to_string() }
+    }
+
+    fn unknown_field(field: &str, expected: &'static [&'static str]) -> Self {
+        let shown = WrongKey::new(field);
+        let error = de::value::Error::unknown_field(&shown.to_string(), expected);
+        Self::custom(format!("{error}{}", shown.advice()))
     }
 
     fn invalid_type(_: de::Unexpected<'_>, expected: &dyn de::Expected) -> Self {
@@ -264,6 +270,7 @@ mod tests {
         for (text, reason) in [
             ("count: secret", "expected a whole number"),
             ("of: 1", "unknown field `of`"),
+            ("<<: {count:secret}", "unknown field `count:...`"),
             ("on: no", "duplicate key"),
             ("names: secret", "expected a list"),
         ] {

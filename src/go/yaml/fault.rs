@@ -3,8 +3,8 @@
 /// The maximum number of errors that are kept for one YAML document. Later ones are dropped.
 pub const FAULTS_MAX: usize = 1000;
 
-/// One error in a YAML document, with its location. `path` and `reason` quote keys, and after a typing error a key can
-/// be a secret, as in `{password:VALUE}`.
+/// One error in a YAML document, with its location. `path` and `reason` quote keys and some values, so they can show a
+/// secret that stands in the wrong place.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fault {
     /// The line of the error, counted from 1. `None` if only the error's key path is known, from which the caller can
@@ -14,7 +14,7 @@ pub struct Fault {
     pub path: String,
     pub reason: String,
     pub kind: FaultKind,
-    /// For an error about an unknown key, the keys that are valid in its place. Otherwise empty.
+    /// For an error about an unknown key, the keys that are valid in its place, unless only punctuation is wrong.
     pub allowed_keys: Vec<&'static str>,
 }
 

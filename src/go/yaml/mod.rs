@@ -15,10 +15,12 @@ mod kinds;
 pub mod scalar;
 pub mod structure;
 mod tree;
+mod wrong_key;
 
 pub use deserialize::from_str;
 pub use fault::{FAULTS_MAX, Fault, FaultKind};
 pub use tree::{Kind, NodeId, SyntaxError, Tag, Tree};
+pub use wrong_key::WrongKey;
 
 use decode::{Context, Decode, Decoder};
 use emit::Doc;

@@ -7,7 +7,10 @@ use std::{
 
 use granit_parser::{ErrorKind, Event, Parser, ScalarKind, ScanError};
 
-use super::scalar::{self, Scalar};
+use super::{
+    scalar::{self, Scalar},
+    wrong_key,
+};
 
 /// The maximum nesting depth of lists and maps. It allows 255 nested routes, far more than any real configuration has.
 pub(super) const DEPTH_MAX: usize = 512;
@@ -71,6 +74,20 @@ pub struct SyntaxError {
     pub reason: String,
 }
 
+impl SyntaxError {
+    /// Adds advice if the parser has missed a key, and `text` has one without a space after its colon. The parser
+    /// notices that in the key's line, or in the next one.
+    fn with_advice(mut self, text: &str) -> Self {
+        let misses_key =
+            ["simple key expected", "mapping values are not"].iter().any(|said| self.reason.contains(said));
+        let mut near = (1..=self.line).zip(text.lines()).skip((self.line as usize).saturating_sub(2));
+        if misses_key && let Some((number, _)) = near.find(|(_, line)| wrong_key::lacks_space(line)) {
+            self.reason += &format!(": {} in line {number}", wrong_key::MISSING_SPACE);
+        }
+        self
+    }
+}
+
 /// The nodes of the first YAML document of a text. Later documents are not parsed.
 #[derive(Debug)]
 pub struct Tree {
@@ -89,7 +106,7 @@ impl Tree {
         for _ in 0..GLUED_COMMENTS_MAX {
             match Tree::read(&text) {
                 Err(Refusal::GluedComment { at, .. }) if text.is_char_boundary(at) => text.to_mut().insert(at, ' '),
-                read => return read.map_err(SyntaxError::from),
+                read => return read.map_err(|refusal| SyntaxError::from(refusal).with_advice(&text)),
             }
         }
         Ok(Tree::read(&text)?)

@@ -4,6 +4,8 @@ use std::io;
 
 use http::Method;
 
+use crate::go::yaml::WrongKey;
+
 /// Why a client cannot be built from its `http_config`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HttpConfigError {
@@ -14,7 +16,7 @@ pub enum HttpConfigError {
     Tls(String),
     #[error("invalid proxy address: {0}")]
     Proxy(String),
-    #[error("invalid header name {0:?}")]
+    #[error("invalid header name {:?}{}", WrongKey::new(.0).to_string(), WrongKey::new(.0).advice())]
     HeaderName(String),
     #[error("the value of the header {0:?} has a line break or another control character")]
     HeaderValue(String),
@@ -112,6 +114,12 @@ mod tests {
     fn an_error_names_the_method_and_hides_the_url() {
         let error = HttpError::new(&Method::POST, Failure::new(ErrorKind::Exchange, "EOF"), true);
         assert_eq!(error.to_string(), "Post \"<redacted>\": EOF");
+    }
+
+    #[test]
+    fn a_header_whose_value_has_become_a_part_of_its_name_is_named_without_it() {
+        let error = HttpConfigError::HeaderName("X-Key:hush".to_owned());
+        assert_eq!(error.to_string(), "invalid header name \"X-Key:...\": put a space after the colon");
     }
 
     #[test]
