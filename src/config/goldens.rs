@@ -19,6 +19,7 @@ structure! {
     Case "a case" {
         title: String;
         kind: String;
+        differs: String;
         config: String;
         files: BTreeMap<String, String>;
         features: String;
@@ -146,7 +147,11 @@ fn check(case: &Case, golden: &Doc) -> Result<(), String> {
             let expected = comparable(expected.clone(), dir);
             let dump = comparable(read(&loaded.original), dir);
             let same = expected == Doc::Null || dump == expected;
-            if same { Ok(()) } else { Err(format!("dump\n{dump:?}\ninstead of\n{expected:?}")) }
+            match (same, case.differs.is_empty()) {
+                (true, true) | (false, false) => Ok(()),
+                (true, false) => Err("the dump no longer differs".to_owned()),
+                (false, true) => Err(format!("dump\n{dump:?}\ninstead of\n{expected:?}")),
+            }
         }
     }
 }

@@ -94,6 +94,18 @@ impl Route {
         self.all_routes().into_iter().map(|route| &*route.receiver).collect()
     }
 
+    /// Returns the ids of the routes below this one that are not grouped although an ancestor is. The status lists them
+    /// separately, because Alertmanager's configuration dump leaves out `group_by: []`.
+    #[must_use]
+    pub fn ungrouped_ids(&self) -> Vec<&str> {
+        let is_grouped = |route: &Route| route.group_by_all || !route.group_by.is_empty();
+        if !is_grouped(self) {
+            return self.routes.iter().flat_map(|child| child.ungrouped_ids()).collect();
+        }
+
+        self.all_routes().into_iter().filter(|below| !is_grouped(below)).map(|below| &*below.id).collect()
+    }
+
     /// Returns the name and the template of each of the route's labels.
     #[must_use]
     pub fn label_templates(&self) -> Vec<(&str, &str)> {

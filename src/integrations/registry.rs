@@ -30,6 +30,10 @@ pub trait Settings: Any + Debug + Dump + Send + Sync {
     /// whose printed configuration lacks those defaults for unused receivers.
     fn complete_if_routed(&mut self) {}
 
+    /// Removes what [`Settings::inherit`] has filled in although a file must not state it, so that the printed
+    /// configuration can be loaded. Loading fills it in again.
+    fn remove_derived(&mut self) {}
+
     /// Builds the integration's notifier. It is called at startup and at every reload.
     ///
     /// # Errors
@@ -162,6 +166,13 @@ macro_rules! integrations {
                 pub fn complete_if_routed(&mut self) {
                     $(for entry in self.$name.iter_mut().flatten() {
                         entry.complete_if_routed();
+                    })*
+                }
+
+                /// Calls [`Settings::remove_derived`] on each of the receiver's integrations.
+                pub fn remove_derived(&mut self) {
+                    $(for entry in self.$name.iter_mut().flatten() {
+                        entry.remove_derived();
                     })*
                 }
 

@@ -64,8 +64,9 @@ pub fn as_shown(loaded: &Loaded) -> Values {
         let Some(receiver) = receiver else { continue };
         let Some((integration, key)) = rest.split_once('.') else { continue };
 
+        let is_path = key.ends_with("_file") || key.contains(".files[");
         let value = match place.value.rsplit_once('/') {
-            Some((_, file_name)) if key.ends_with("_file") => file_name,
+            Some((_, file_name)) if is_path => file_name,
             _ => &place.value,
         };
         let keys = values.entry((receiver.name.to_string(), integration.to_owned())).or_default();

@@ -112,8 +112,7 @@ structure! {
 
 impl WebhookOutput {
     fn check(&mut self, _: &mut Decoder<'_>) -> Result<(), Stop> {
-        let Some(url) = &self.url else { return required(false, "event_recorder webhook output requires a url") };
-        required(!url.is_zero(), "event_recorder webhook output requires an absolute http(s) url")?;
+        required(self.url.is_some(), "event_recorder webhook output requires a url")?;
 
         required(
             self.batch_max_events >= 0 && self.batch_max_bytes >= 0,

@@ -244,8 +244,9 @@ impl<T: Dump> Dump for Ranges<T> {
         if items.iter().any(|item| matches!(item, Doc::Map(_))) { Doc::List(items) } else { Doc::FlowList(items) }
     }
 
+    /// An empty list matches no time, and an absent one every time.
     fn is_zero(&self) -> bool {
-        self.0.as_ref().is_none_or(Vec::is_empty)
+        self.0.is_none()
     }
 }
 

@@ -7,16 +7,16 @@
 /// Decoding starts from those defaults, which `initial()` returns. A block that is an explicit null gets the zero
 /// values of `Default` instead.
 ///
-/// A key marked `always` is dumped even when it is empty. A struct marked `checked` must have a method
-/// `check(&mut self, &mut Decoder)`, which validates it after all keys were read. A last line `..field: Type;` includes
-/// the keys of another such struct.
+/// A key marked `always` is dumped even when it is empty. So is a key with a default, which would otherwise come back
+/// when the dump is loaded. A struct marked `checked` must have a method `check(&mut self, &mut Decoder)`, which
+/// validates it after all keys were read. A last line `..field: Type;` includes the keys of another such struct.
 macro_rules! structure {
     (@key $field:ident) => { stringify!($field) };
     (@key $field:ident $key:literal) => { $key };
     (@initial) => { Default::default() };
     (@initial $initial:expr) => { $initial };
     (@omit $self:ident $field:ident) => { $crate::go::yaml::decode::Dump::is_zero(&$self.$field) };
-    (@omit $self:ident $field:ident always) => { false };
+    (@omit $self:ident $field:ident $($default_or_always:tt)+) => { false };
     (@check) => { |_, _| Ok(()) };
     (@check checked) => { Self::check };
     (
@@ -94,7 +94,7 @@ macro_rules! structure {
             fn dump(&self) -> $crate::go::yaml::emit::Doc {
                 let mut entries = Vec::new();
                 $(
-                    if !$crate::go::yaml::structure::structure!(@omit self $field $($always)?) {
+                    if !$crate::go::yaml::structure::structure!(@omit self $field $($initial)? $($always)?) {
                         entries.push((
                             $crate::go::yaml::emit::Doc::from($crate::go::yaml::structure::structure!(@key $field $($key)?)),
                             $crate::go::yaml::decode::Dump::dump(&self.$field),

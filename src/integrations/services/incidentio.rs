@@ -76,6 +76,12 @@ impl Settings for IncidentIoConfig {
         Ok(())
     }
 
+    /// An entry's own `http_config` must have an authorization exactly if the entry has no token. The global one need not.
+    fn remove_derived(&mut self) {
+        let has_token = self.alert_source_token.or_file(&self.alert_source_token_file).is_some();
+        self.http_config.take_if(|http| http.authorization.is_some() == has_token);
+    }
+
     fn timeout(&self) -> Option<std::time::Duration> {
         self.timeout.positive()
     }

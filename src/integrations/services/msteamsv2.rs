@@ -68,6 +68,12 @@ impl Settings for MsTeamsV2Config {
         Ok(())
     }
 
+    fn remove_derived(&mut self) {
+        if let Some(http) = self.http_config.as_mut().filter(|http| http.proxy_from_environment) {
+            Arc::make_mut(http).proxy_url = None;
+        }
+    }
+
     fn build(&self, context: &BuildContext) -> Result<Box<dyn Notifier>, BuildError> {
         let sender = Sender::new("msteamsv2", self.http_config.as_deref(), context)?.escaping_markup();
         Ok(Box::new(MsTeamsV2 {

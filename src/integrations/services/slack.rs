@@ -238,8 +238,10 @@ impl GlobalKeys for SlackGlobal {
         let has_token = self.slack_app_token.or_file(&self.slack_app_token_file).is_some();
         let has_url = self.slack_api_url.is_some() || !self.slack_api_url_file.is_empty();
         // Both are allowed during a migration from one to the other, if the URLs are equal.
-        let is_same_url =
-            matches!((&self.slack_api_url, &self.slack_app_url), (Some(api), Some(app)) if api.0 == app.0);
+        let is_same_url = matches!(
+            (&self.slack_api_url, &self.slack_app_url),
+            (Some(api), Some(app)) if api.is_masked() || api.0 == app.0
+        );
         required_as(
             FaultKind::Conflict,
             !has_token || !has_url || is_same_url,
@@ -270,7 +272,7 @@ impl Settings for SlackConfig {
         }
         required(self.has_url(), "no Slack API URL nor App token set either inline or in a file")?;
 
-        let is_bot = self.api_url.as_ref().is_some_and(|url| url.0.to_string() == POST_URL);
+        let is_bot = self.api_url.as_ref().is_some_and(|url| url.is_masked() || url.0.to_string() == POST_URL);
         for (key, is_on) in
             [("update_message", self.update_message), ("post_updates_to_thread", self.post_updates_to_thread)]
         {
@@ -280,6 +282,15 @@ impl Settings for SlackConfig {
             )?;
         }
         Ok(())
+    }
+
+    fn remove_derived(&mut self) {
+        if self.has_token()
+            && let Some(http) = &mut self.http_config
+        {
+            Arc::make_mut(http).authorization = None;
+            self.api_url = None;
+        }
     }
 
     fn timeout(&self) -> Option<std::time::Duration> {

@@ -228,6 +228,12 @@ impl Dump for HttpUrl {
 pub struct SecretUrl(pub Url);
 
 impl SecretUrl {
+    /// Whether this URL was given as [`MASK`], so that it may stand for any URL.
+    #[must_use]
+    pub fn is_masked(&self) -> bool {
+        self.0 == Url::default()
+    }
+
     /// Returns the source of a secret URL: `inline` if it is set, otherwise the file at `file`.
     #[must_use]
     pub fn source(inline: Option<&Self>, file: &str) -> SecretSource {
@@ -499,10 +505,7 @@ impl FromText for Pattern {
 
 impl Dump for Pattern {
     fn dump(&self) -> Doc {
-        match &self.0 {
-            Some(text) if !text.is_empty() => Doc::Text(text.clone()),
-            _ => Doc::Null,
-        }
+        self.0.dump()
     }
 
     fn is_zero(&self) -> bool {

@@ -1,3 +1,5 @@
+mod own_status;
+
 use serde_json::json;
 
 use crate::carillonctl::testing::{ctl, example};
