@@ -49,7 +49,7 @@ const ORDERS: &[(&str, &str)] = &[
         "times link_end html node_names paths address cookies csrf back request response form_body severities snapshot layout context \
          shared list changes alerts|silences|editor|why|report|cluster|routes|status|help",
     ),
-    ("web/ui/snapshot", "shown peer_failures failing"),
+    ("web/ui/snapshot", "shown peer_failures failing restored"),
     (
         "web/ui/shared",
         "naming distinct terms filter filter_field link_filter receivers search held annotation_text silence_text acknowledgements waits \
@@ -58,7 +58,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("web/ui/shared/forecast", "flushes"),
     ("web/ui/list", "list_query grouping content folding texts title writer actions deliveries rows"),
     ("web/ui/changes", "heartbeats lines selection group_scopes done saving successor twins sight reschedule"),
-    ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall live stream suggest"),
+    ("web/ui/alerts", "failing full doubt heartbeats overview empty_lists wall ticks live stream suggest"),
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
     ("web/ui/editor", "untouched duration repeat subject preview editor_form conflict mod undo"),
     ("web/ui/why", "dropped decision_text checks outcomes story explanation incidents verdict ended steps why_search"),

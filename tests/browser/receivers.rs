@@ -86,22 +86,54 @@ fn names_all_receivers(status_of_mail: u16) {
 }
 
 #[test]
-fn an_undelivered_alert_stays_in_the_headline_after_a_restart() {
+fn an_undelivered_alert_waits_after_a_restart_and_no_receiver_is_said_to_fail() {
     let (pager, mail) = (Hook::start(), Hook::start());
     mail.answer(500);
     let dir = dir_with(&config(&pager, &mail));
     let server = Server::start(dir.path(), &[]);
-    let why = format!("/why/{}", fire(&server));
+    // An alert without an end would wait only for seconds.
+    let ends_at = (Utc::now() + TimeDelta::minutes(10)).to_rfc3339();
+    server.post_alerts(&json!([{"labels": {"alertname": "DiskFull"}, "endsAt": ends_at}]));
+    let why = format!("/why/{}", server.get("/api/v2/alerts")[0]["fingerprint"].as_str().unwrap());
     see(&server, &why, ": pager. Not delivered to mail.");
     server.stop();
 
     let server = Server::start(dir.path(), &[]);
-    see(&server, "/alerts", "Not delivered to 1 receiver since");
-    see(&server, &why, "waits for the alert to be posted again. The next try is at");
+    see(&server, "/alerts", "1 alert is waiting after a restart, and not yet sent to mail.");
+    see(&server, "/alerts", "mail  waiting after a restart");
+    see(&server, &why, "for it to be posted again");
+    let failures = ["receiver fails", "Not delivered to 1", "Not delivered to mail.", "not delivered since"];
+    for path in ["/alerts", "/cluster", "/routes", "/status", "/report", &why] {
+        let page = without_tags(&server.text(path));
+        assert!(failures.iter().all(|words| !page.contains(words)), "{path}: {page}");
+    }
+
     mail.answer(200);
     fire(&server);
     see_both_notified(&server, &why);
-    assert!(!server.text("/alerts").contains("Not delivered"));
+    assert!(!server.text("/alerts").contains("after a restart"));
+}
+
+#[test]
+fn a_request_that_hangs_is_a_failure_once_it_is_reported_as_undelivered() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let dir = dir_with(&format!(
+        "
+route: {{receiver: nobody, group_wait: 0s, routes: [{{matchers: [alertname=DiskFull], receiver: pager}}]}}
+receivers: [{{name: nobody}}, {{name: pager, webhook_configs: [{{url: 'http://{}/'}}]}}]",
+        silent.local_addr().unwrap()
+    ));
+    let server = Server::start(dir.path(), &[]);
+    fire(&server);
+    assert!(!see(&server, "/alerts", "sending now").contains("receiver fails"));
+
+    // The node itself would raise it only after a minute.
+    let labels = json!({"alertname": "NotificationUndelivered", "receiver": "pager", "integration": "webhook"});
+    server.post_alerts(&json!([{"labels": labels, "annotations": {"cause": "webhook[0]: no answer in 1m"}}]));
+    see(&server, "/alerts", "Not delivered to 1 receiver");
+    see(&server, "/alerts", "webhook: no answer in 1m");
+    see(&server, "/cluster", "Notifications to 1 receiver fail");
+    assert!(server.text("/status").contains(">failing<"));
 }
 
 #[test]

@@ -67,7 +67,8 @@ pub use answer::{Answer, Body};
 pub use body::BODY_TIME;
 pub use reachability::{ReachabilityReport, ReachabilitySource, SeenPeer};
 pub use receiver_test::{
-    ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestOutcome, TestReceiver, TestReport, TestRequest, run_test,
+    ReceiverTests, TEST_TIME_MAX, TestAttempt, TestError, TestLog, TestOutcome, TestReceiver, TestReport, TestRequest,
+    run_test,
 };
 pub use status::{ClusterSetup, ClusterStatus, MemberStatus, PeerName, PeerStatus};
 
@@ -106,6 +107,7 @@ pub struct Api {
     ingest: Ingest,
     status_text: StatusText,
     receiver_tests: OnceLock<ReceiverTests>,
+    pub test_log: TestLog,
     reachability: OnceLock<ReachabilitySource>,
 }
 
@@ -253,6 +255,7 @@ impl Api {
             ingest,
             status_text: StatusText::default(),
             receiver_tests: OnceLock::new(),
+            test_log: TestLog::default(),
             reachability: OnceLock::new(),
         })
     }
@@ -260,7 +263,8 @@ impl Api {
     /// Enables the endpoint that sends a test notification through a receiver. `tests` has the function that sends it.
     /// Later calls have no effect.
     pub fn enable_receiver_tests(&self, tests: ReceiverTests) {
-        let _ = self.receiver_tests.set(tests);
+        let run = self.test_log.recording(tests.run, self.clock.clone());
+        let _ = self.receiver_tests.set(ReceiverTests { open: tests.open, run });
     }
 
     /// Returns the function that sends a test notification. `None` if receiver tests are not enabled, or if they need a

@@ -5,9 +5,16 @@
 //! the server was started with `--web.enable-receiver-test`. Requests from browsers (with an `Origin`) are always
 //! refused, because a page of another site might have caused them.
 
-use std::{collections::BTreeMap, future::Future, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    future::Future,
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use http::{StatusCode, header::ORIGIN, request::Parts};
+use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +22,10 @@ use super::{
     ReadBody,
     answer::{Answer, Body, Fault, json_body, refused},
 };
-use crate::state::silence::User;
+use crate::{
+    base::clock::{Clock, Time},
+    state::silence::User,
+};
 
 const DISABLED: &str = "receiver tests are allowed only to users of basic_auth_users in --web.config.file, to \
                         those of a --web.trusted-proxy, or to everybody with the flag --web.enable-receiver-test";
@@ -38,6 +48,13 @@ pub struct TestRequest {
 pub struct TestReport {
     pub receiver: String,
     pub attempts: Vec<TestAttempt>,
+}
+
+impl TestReport {
+    /// Returns the last attempt of each integration.
+    pub fn last_attempts(&self) -> impl Iterator<Item = &TestAttempt> {
+        self.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index)).filter_map(<[_]>::last)
+    }
 }
 
 /// One attempt of one integration to send the test notification.
@@ -85,6 +102,55 @@ pub struct ReceiverTests {
     /// Whether anonymous clients may run tests too (`--web.enable-receiver-test`).
     pub open: bool,
     pub run: TestReceiver,
+}
+
+/// The number of [`TestedIntegration`]s that a node remembers.
+const REMEMBERED_MAX: usize = 1_000;
+
+/// How a test notification ended for one integration.
+#[derive(Clone)]
+pub struct TestedIntegration {
+    pub at: Time,
+    pub receiver: Arc<str>,
+    pub last_attempt: TestAttempt,
+}
+
+/// The results of the tests that this node has sent since its start, oldest first.
+#[derive(Clone, Default)]
+pub struct TestLog(Arc<Mutex<VecDeque<TestedIntegration>>>);
+
+impl TestLog {
+    /// Returns a function that calls `run`, and adds its results to this log.
+    pub(super) fn recording(&self, run: TestReceiver, clock: Clock) -> TestReceiver {
+        let log = self.clone();
+        Arc::new(move |receiver, request| {
+            let (log, clock) = (log.clone(), clock.clone());
+            let is_real = !request.dry_run;
+            let test = run(receiver, request);
+            Box::pin(async move {
+                let report = test.await?;
+                if is_real {
+                    log.add(&report, clock.now());
+                }
+                Ok(report)
+            })
+        })
+    }
+
+    fn add(&self, report: &TestReport, at: Time) {
+        let tried = report.last_attempts().filter(|attempt| attempt.outcome != TestOutcome::Skipped).cloned();
+        let receiver: Arc<str> = report.receiver.as_str().into();
+
+        let mut log = self.0.lock();
+        log.extend(tried.map(|last_attempt| TestedIntegration { at, receiver: receiver.clone(), last_attempt }));
+        let excess = log.len().saturating_sub(REMEMBERED_MAX);
+        log.drain(..excess);
+    }
+
+    #[must_use]
+    pub fn since(&self, from: Time) -> Vec<TestedIntegration> {
+        self.0.lock().iter().filter(|test| test.at >= from).cloned().collect()
+    }
 }
 
 /// The time limit for all attempts of a test together. It is short because a person waits for the response.

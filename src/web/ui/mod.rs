@@ -292,6 +292,7 @@ impl Ui {
                     alerts,
                     silences,
                     dispatcher,
+                    test_log: &self.api.test_log,
                     reload_error: reload_error.as_deref().map(String::as_str),
                 };
                 status::page(cx, decisions, node, tester.is_some()).await

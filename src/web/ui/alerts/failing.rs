@@ -1,12 +1,12 @@
-//! The headline that names the receivers to which deliveries fail. No filter hides it.
+//! The headlines that name the receivers to which deliveries fail, or wait after a restart. No filter hides them.
 
 use askama::Template;
 
 use crate::web::ui::{
     address::escaped,
-    html::{self, Html, count},
+    html::{self, Html, Icon, bdi, count, html, listing},
     request::PageRequest,
-    snapshot::failing::FailingReceiver,
+    snapshot::{failing::FailingReceiver, restored::Waiting},
 };
 
 /// The maximum number of receivers that the headline names.
@@ -35,4 +35,19 @@ pub fn headline(request: &PageRequest, failing: &[FailingReceiver]) -> Html {
     });
     let more = failing.len().saturating_sub(NAMED_MAX);
     Html::render(&Headline { root: request.root, title, named: named.collect(), more })
+}
+
+/// Renders the note about the alerts that are `waiting` after a restart. Empty if there are none.
+pub fn waiting_headline(waiting: &Waiting) -> Html {
+    if waiting.alerts.is_empty() {
+        return Html::default();
+    }
+
+    html!(
+        "<div class=\"note\">{}<div><b>{} waiting after a restart,</b> and not yet sent to {}. \
+         This node waits for the sender to post again.</div></div>",
+        Icon("wait", ""),
+        count(waiting.alerts.len(), "alert is", "alerts are"),
+        listing(waiting.receivers.iter().map(|name| bdi(name)))
+    )
 }

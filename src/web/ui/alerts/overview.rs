@@ -125,6 +125,7 @@ impl Overview {
 
         let mut headlines = full::headline(cx.memory(), cx.snapshot.now);
         headlines.push(failing::headline(request, &cx.snapshot.failing));
+        headlines.push(failing::waiting_headline(&cx.snapshot.waiting));
         headlines.push(held::headline(cx, &held));
 
         Overview {

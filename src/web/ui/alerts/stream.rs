@@ -204,7 +204,7 @@ fn state_hash(snapshot: &Snapshot, dispatcher: &Dispatcher) -> u64 {
     let alerts = snapshot.alerts.iter().map(|alert| {
         let mut hasher = DefaultHasher::new();
         (alert.entry.fingerprint().0, alert.starts_at, alert.state().id(), &alert.silenced_by).hash(&mut hasher);
-        alert.inhibited_by.hash(&mut hasher);
+        (alert.inhibited_by, alert.unconfirmed_until.is_some()).hash(&mut hasher);
         if snapshot.alerts.len() <= TEXTS_WATCHED_MAX {
             let content = alert.entry.lock();
             content.generator_url.hash(&mut hasher);

@@ -62,15 +62,24 @@ pub fn of(writer: &RowWriter<'_>, members: &[Member<'_>]) -> Html {
 fn delivery<'s>(writer: &RowWriter<'_>, group: &Group, alerts: impl Iterator<Item = &'s ShownAlert>) -> Delivery {
     let now = writer.snapshot.now;
     let mut delivery = Delivery::of(writer.dispatcher, group, now, &writer.nodes);
+    let mut lacking: Vec<&ShownAlert> = alerts.collect();
     if let DeliveryState::Notified { unsent, .. } = &mut delivery.kind {
         let entries = writer.dispatcher.log_entries(&group.info);
-        let (sent, new): (Vec<&ShownAlert>, Vec<_>) =
-            alerts.partition(|alert| entries.iter().any(|log| alert.notified_at(log.entry.as_deref(), now).is_some()));
+        let all = lacking.len();
+        lacking.retain(|alert| entries.iter().all(|log| alert.notified_at(log.entry.as_deref(), now).is_none()));
 
-        *unsent = new.len();
-        if sent.is_empty() {
+        *unsent = lacking.len();
+        if lacking.len() == all {
             delivery.kind = DeliveryState::NotSent;
         }
+    }
+
+    let is_due = matches!(
+        delivery.kind,
+        DeliveryState::Waiting | DeliveryState::NotSent | DeliveryState::Notified { unsent: 1.., .. }
+    );
+    if is_due && lacking.iter().all(|alert| alert.unconfirmed_until.is_some()) {
+        delivery.kind = DeliveryState::Restored;
     }
     delivery
 }
@@ -82,6 +91,7 @@ fn urgency(delivery: &Delivery) -> (u8, i64) {
         DeliveryState::Failing { since, .. } => (0, since.timestamp()),
         DeliveryState::Sending
         | DeliveryState::Waiting
+        | DeliveryState::Restored
         | DeliveryState::NotSent
         | DeliveryState::Notified { unsent: 1.., .. } => (1, delivery.next_flush.timestamp()),
         DeliveryState::Notified { at, .. } => (2, -at.timestamp()),
@@ -97,6 +107,7 @@ fn push(out: &mut Html, writer: &RowWriter<'_>, delivery: &Delivery, part: Optio
         DeliveryState::Failing { .. } => (" fail", Icon("fail", "crit"), "not delivered"),
         DeliveryState::Sending => ("", Icon("wait", "info"), "sending now"),
         DeliveryState::Waiting | DeliveryState::NotSent => ("", Icon("wait", "info"), "due"),
+        DeliveryState::Restored => ("", Icon("wait", "info"), "waiting after a restart"),
         DeliveryState::Muted => ("", Icon("muted", "suppressed"), "muted by time"),
         DeliveryState::NoIntegration => ("", Icon("none", "dim"), "notifies nobody: it has no integration"),
     };
@@ -128,7 +139,9 @@ fn when(time: &LocalTime, delivery: &Delivery) -> Html {
         DeliveryState::Notified { at, unsent, .. } => html!(" {} ({} more due)", time.short(at), number(unsent)),
         DeliveryState::Failing { since, .. } => html!(" since {}", time.short(since)),
         DeliveryState::Waiting | DeliveryState::NotSent => html!(" {}", time.short(delivery.next_flush)),
-        DeliveryState::Sending | DeliveryState::Muted | DeliveryState::NoIntegration => Html::default(),
+        DeliveryState::Sending | DeliveryState::Restored | DeliveryState::Muted | DeliveryState::NoIntegration => {
+            Html::default()
+        }
     }
 }
 
@@ -140,7 +153,7 @@ fn details(writer: &RowWriter<'_>, delivery: &Delivery) -> Html {
             html!("{} <span class=\"dim\">· next flush {}</span>", by, time.clock(delivery.next_flush))
         }
         DeliveryState::Failing { error, tries, next, .. } => {
-            let tries = if *tries == 0 { "queued".to_owned() } else { count(*tries as usize, "try", "tries") };
+            let tries = if *tries == 0 { "waiting".to_owned() } else { count(*tries as usize, "try", "tries") };
             let next = next
                 .filter(|next| *next > time.now)
                 .map(|next| html!(" <span class=\"dim\">· next try {}</span>", time.clock(next)));

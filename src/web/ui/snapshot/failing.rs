@@ -1,7 +1,9 @@
-//! Receivers to which this node or a peer cannot deliver, for the header and the first line of the Alerts page.
+//! Receivers to which this node or a peer cannot deliver. All pages take them from here.
+//!
+//! A delivery fails if an attempt has failed, or if it has waited so long that `NotificationUndelivered` fires.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -10,9 +12,10 @@ use super::{
     shown::{AlertState, Group, ShownAlert},
 };
 use crate::{
-    base::clock::Time,
+    alert::own::UNDELIVERED_ALERT,
+    base::{clock::Time, durations::ON_TIME},
     pipeline::dispatch::{DeliveryStatus, Dispatcher},
-    state::nflog::{AlertHash, LogKey},
+    state::nflog::LogKey,
 };
 
 /// A receiver with an integration that fails.
@@ -20,6 +23,8 @@ pub struct FailingReceiver {
     pub name: Arc<str>,
     pub since: Time,
     pub error: String,
+    /// The kind and index of each integration that fails.
+    pub integrations: BTreeSet<(Arc<str>, u32)>,
     /// The number of active alerts in the groups whose delivery to this receiver fails.
     pub alerts: usize,
 }
@@ -38,7 +43,11 @@ pub(super) fn find(
     of_peers.retain(|(key, _)| !tried_here.contains(key));
 
     deliveries.append(&mut of_peers);
-    deliveries.extend(groups.iter().flat_map(|group| from_before_restart(dispatcher, group, alerts)));
+    let known: HashSet<&LogKey> = deliveries.iter().map(|(key, _)| key).collect();
+    let mut overdue = reported_waits(dispatcher, groups, alerts);
+    overdue.retain(|(key, _)| !known.contains(key));
+
+    deliveries.append(&mut overdue);
     if deliveries.is_empty() {
         return Vec::new();
     }
@@ -52,8 +61,12 @@ pub(super) fn find(
         let error = status.error.as_ref().map(|error| format!("{}: {}", key.integration, plain_error(error)));
         let (receiver, _) = receivers.entry(&key.receiver).or_insert_with(|| {
             let error = error.clone().unwrap_or_else(|| "no answer".to_owned());
-            (FailingReceiver { name: key.receiver.clone(), since: status.since, error, alerts: 0 }, HashSet::new())
+            let name = key.receiver.clone();
+            let receiver =
+                FailingReceiver { name, since: status.since, error, integrations: BTreeSet::new(), alerts: 0 };
+            (receiver, HashSet::new())
         });
+        receiver.integrations.insert((key.integration.clone(), key.index));
         let error = error.or_else(|| Some(receiver.error.clone()));
 
         let first = (DeliveryStatus { error, ..*status }, Vec::new());
@@ -83,38 +96,35 @@ pub(super) fn find(
     found
 }
 
-/// Returns a "waiting" delivery status for each integration of `group` that has not been notified of an alert restored
-/// from disk. Only active alerts count. The dispatcher has no status for such a delivery, because after a restart the
-/// node waits for the alert to be posted again before it notifies.
-fn from_before_restart(dispatcher: &Dispatcher, group: &Group, alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
-    let members = group.members.iter().filter_map(|at| alerts.get(*at));
-    let (restored, deadlines): (Vec<_>, Vec<_>) = members
-        .filter(|alert| group.state(alert) == AlertState::Active)
-        .filter_map(|alert| {
-            let until = alert.unconfirmed_until?;
-            let deadline = (!alert.entry.needs_post()).then_some(until);
-            Some(((AlertHash::of(alert.labels()), alert.entry.lock().accepted_at), deadline))
-        })
-        .unzip();
-    if restored.is_empty() || !group.info.has_flushed {
-        return Vec::new();
+/// Returns the deliveries that were due when a `NotificationUndelivered` among `alerts` was raised for their
+/// integration, and still are. A request that hangs has no failed attempt, but all nodes have that alert.
+fn reported_waits(dispatcher: &Dispatcher, groups: &[Group], alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
+    let mut reported = HashMap::new();
+    for alarm in alerts.iter().filter(|alert| alert.name() == UNDELIVERED_ALERT) {
+        let label = |name| alarm.labels().get(name).unwrap_or_default();
+        let of_receiver: &mut HashMap<_, _> = reported.entry(label("receiver")).or_default();
+        let newest = of_receiver.entry(label("integration")).or_insert(alarm);
+        if alarm.starts_at > newest.starts_at {
+            *newest = alarm;
+        }
     }
 
-    let deadline = deadlines.into_iter().flatten().min();
-    let status = |since| DeliveryStatus {
-        since,
-        failures: 0,
-        error: Some("after its restart, this node waits for the alert to be posted again".to_owned()),
-        next_try: deadline.map(|at| at.max(group.info.next_flush)),
-        is_running: false,
-    };
+    let mut waits = Vec::new();
+    for Group { info, .. } in groups {
+        let Some(alarms) = reported.get(&*info.receiver.name) else { continue };
+        for (log, status) in dispatcher.log_entries(info).into_iter().zip(dispatcher.integration_statuses(info)) {
+            let Some((alarm, delivery)) = alarms.get(status.kind).zip(status.delivery) else { continue };
+            if delivery.since <= alarm.starts_at + ON_TIME {
+                waits.push((log.key, DeliveryStatus { error: cause_of(alarm), ..delivery }));
+            }
+        }
+    }
+    waits
+}
 
-    let undelivered = dispatcher.log_entries(&group.info).into_iter().filter_map(|log| {
-        let is_delivered = |hash: AlertHash| log.entry.as_ref().is_some_and(|entry| entry.has_as_firing(hash));
-        let since = restored.iter().filter(|(hash, _)| !is_delivered(*hash)).map(|(_, at)| *at).min()?;
-        Some((log.key, status(since)))
-    });
-    undelivered.collect()
+/// Returns the error that the `NotificationUndelivered` alert `alarm` reports, without the integration's name in front.
+fn cause_of(alarm: &ShownAlert) -> Option<String> {
+    Some(alarm.entry.lock().annotations.get("cause")?.split_once("]: ")?.1.to_owned())
 }
 
 /// Rewords an integration's error for the pages. The log and the API keep Alertmanager's text.

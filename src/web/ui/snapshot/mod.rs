@@ -3,6 +3,7 @@
 
 pub(super) mod failing;
 mod peer_failures;
+pub(super) mod restored;
 mod shown;
 
 use std::{
@@ -20,7 +21,7 @@ use tokio::{
 };
 
 pub use self::shown::{AlertState, Group, ShownAlert};
-use self::{failing::FailingReceiver, peer_failures::PeerFailures};
+use self::{failing::FailingReceiver, peer_failures::PeerFailures, restored::Waiting};
 use super::severities::Severity;
 use crate::{
     alert::{Entry, Fingerprint, FingerprintMap, Labels, has_heartbeat_name},
@@ -57,6 +58,7 @@ pub struct Snapshot {
     /// The number of alerts that each of `silences` matches.
     pub silenced_counts: HashMap<SilenceId, usize>,
     pub failing: Vec<FailingReceiver>,
+    pub waiting: Waiting,
     /// When any alert was last posted or refreshed.
     pub last_update: Option<Time>,
     firing: usize,
@@ -77,6 +79,7 @@ impl Snapshot {
             silences: HashMap::new(),
             silenced_counts: HashMap::new(),
             failing: Vec::new(),
+            waiting: Waiting::default(),
             last_update: None,
             firing: 0,
         };
@@ -143,6 +146,7 @@ impl Snapshot {
         snapshot.find_silences(&sources.silences);
         snapshot.failing =
             failing::find(&sources.dispatcher, &sources.peer_failures, &mut snapshot.groups, &snapshot.alerts);
+        snapshot.waiting = restored::find(&sources.dispatcher, &snapshot.groups, &snapshot.alerts, now);
 
         let is_counted =
             |alert: &&ShownAlert| alert.is_acknowledged || (alert.state() == AlertState::Active && !alert.is_heartbeat);
@@ -386,6 +390,8 @@ pub enum DeliveryState {
     Sending,
     /// The first flush has not happened yet.
     Waiting,
+    /// The alerts are from disk, and the node waits for them to be posted again.
+    Restored,
     /// The group was flushed without a notification: all alerts were suppressed, or another node sends.
     NotSent,
     /// The group is muted by a time interval.

@@ -36,7 +36,7 @@ use crate::{
         on_call::{ExpectedState, expected_alerts},
     },
     state::{alert_store::Alerts, silence::Silences},
-    web::api::Answer,
+    web::api::{Answer, TestLog},
 };
 
 /// The maximum number of configuration lines that the page shows. A link leads to the whole text.
@@ -52,6 +52,7 @@ pub struct NodeInfo<'a> {
     pub alerts: &'a Alerts,
     pub silences: &'a Silences,
     pub dispatcher: &'a Dispatcher,
+    pub test_log: &'a TestLog,
     /// Why the last reload failed, if the visitor may reload.
     pub reload_error: Option<&'a str>,
 }
@@ -114,7 +115,7 @@ pub async fn page(cx: &Context<'_>, decisions: &Reader, node: NodeInfo<'_>, may_
         unusable_paging,
         ignored_parts,
         ignored_paging,
-        table: receivers::table(cx, &history, node.dispatcher),
+        table: receivers::table(cx, &history, node.test_log),
         may_test,
         expected,
         expected_paging,

@@ -10,11 +10,14 @@ use askama::Template;
 
 use crate::{
     base::clock::Time,
-    history::merged::{Gap, MergedHistory, Target},
-    pipeline::dispatch::Dispatcher,
+    history::{
+        decision_log::RECENT,
+        merged::{Gap, MergedHistory, Target},
+    },
+    web::api::{TestLog, TestOutcome},
     web::ui::{
         context::Context,
-        html::{Html, Shown, cut, html, number, tag},
+        html::{Html, Shown, cut, html, join, number, tag},
         request::PageRequest,
         shared::{
             paging::{Find, Paging},
@@ -78,11 +81,13 @@ struct Attempts {
     took: Vec<std::time::Duration>,
     /// The time of the newest attempt, and its error if it failed.
     last: Option<(Time, Option<String>)>,
+    /// The time of the newest test notification, and its error if it failed.
+    last_test: Option<(Time, Option<String>)>,
     /// The time and cause of each delivery that was not sent as configured, oldest first.
     degradations: Vec<(Time, Box<str>)>,
     /// The number of times that an alert fired and its notification was never delivered.
     given_up: usize,
-    /// Whether a delivery is failing on this node now, even if those of other groups succeed.
+    /// Whether a delivery is failing now, even if those of other groups succeed.
     is_stuck: bool,
 }
 
@@ -94,6 +99,7 @@ impl Default for Attempts {
             failed: [0; SLOTS],
             took: Vec::new(),
             last: None,
+            last_test: None,
             degradations: Vec::new(),
             given_up: 0,
             is_stuck: false,
@@ -103,7 +109,16 @@ impl Default for Attempts {
 
 impl Attempts {
     fn fails(&self) -> bool {
+        self.delivery_fails() || self.newer_test().is_some_and(|(_, error)| error.is_some())
+    }
+
+    fn delivery_fails(&self) -> bool {
         self.is_stuck || self.last.as_ref().is_some_and(|(_, error)| error.is_some())
+    }
+
+    /// Returns the newest test, unless a real attempt came after it.
+    fn newer_test(&self) -> Option<&(Time, Option<String>)> {
+        self.last_test.as_ref().filter(|(tested_at, _)| self.last.as_ref().is_none_or(|(at, _)| at <= tested_at))
     }
 
     /// Returns the sort key: failing integrations first, then those with degraded, lost or failed deliveries, then
@@ -119,9 +134,12 @@ impl Attempts {
         let sent: usize = self.sent.iter().sum();
         let failed: usize = self.failed.iter().sum();
 
-        if self.fails() {
+        if self.delivery_fails() {
             let count = if failed > 0 { format!(", {} failed", number(failed)) } else { String::new() };
             return tag("crit", "fail", format!("failing{count}"));
+        }
+        if self.fails() {
+            return tag("crit", "fail", "test failed");
         }
         if self.given_up > 0 {
             return tag("warn", "warn", format!("{} never delivered", number(self.given_up)));
@@ -143,6 +161,13 @@ impl Attempts {
             _ => "failures not known",
         };
         html!("<span class=\"dim\">{}</span>", words)
+    }
+
+    /// Describes the integration's newest test, unless a real attempt came after it.
+    fn test_answer(&self, time: &LocalTime) -> Option<Html> {
+        let (at, error) = self.newer_test()?;
+        let words = error.as_ref().map_or_else(|| "delivered".to_owned(), |error| cut(&plain_error(error), 120));
+        Some(html!("{} test: {}", time.short(*at), Shown(&words)))
     }
 
     /// Describes the integration's newest attempt. Also describes its newest delivery that succeeded but was not sent
@@ -206,9 +231,21 @@ fn attempts(history: &MergedHistory, now: Time) -> BTreeMap<Key, Attempts> {
     all
 }
 
+/// Adds the last day's tests to `all`. One that has failed counts as a failed attempt, but none counts as sent.
+fn add_tests(all: &mut BTreeMap<Key, Attempts>, tests: &TestLog, now: Time) {
+    for test in tests.since(now - RECENT) {
+        let attempt = test.last_attempt;
+        let entry = all.entry((test.receiver, format!("{}[{}]", attempt.integration, attempt.index))).or_default();
+        let error = (attempt.outcome == TestOutcome::Failed).then_some(attempt.message);
+
+        entry.failed[slot_of(now, test.at)] += usize::from(error.is_some());
+        entry.last_test = Some((test.at, error));
+    }
+}
+
 /// Builds the requested page of the table. The whole table has a row for each integration of each receiver, including
 /// those that sent nothing.
-pub fn table(cx: &Context<'_>, history: &MergedHistory, dispatcher: &Dispatcher) -> Table {
+pub fn table(cx: &Context<'_>, history: &MergedHistory, tests: &TestLog) -> Table {
     let time = &cx.request.time;
     let record = if cx.shadow().is_some() {
         Record::OfShadow
@@ -219,9 +256,11 @@ pub fn table(cx: &Context<'_>, history: &MergedHistory, dispatcher: &Dispatcher)
     };
 
     let mut attempts = attempts(history, time.now);
-    for (key, _) in dispatcher.failing_deliveries() {
-        let name = format!("{}[{}]", key.integration, key.index);
-        attempts.entry((key.receiver, name)).or_default().is_stuck = true;
+    add_tests(&mut attempts, tests, time.now);
+    for receiver in &cx.snapshot.failing {
+        for (kind, index) in &receiver.integrations {
+            attempts.entry((receiver.name.clone(), format!("{kind}[{index}]"))).or_default().is_stuck = true;
+        }
     }
 
     let nothing = Attempts::default();
@@ -277,6 +316,8 @@ fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) ->
     times.sort_unstable();
     let slowest = times.get((times.len() * 95 / 100).min(times.len().saturating_sub(1))).map(|time| took(*time));
 
+    let answers = [attempts.last_answer(record, time)].into_iter().chain(attempts.test_answer(time));
+
     Row {
         receiver: listed.receiver.to_owned(),
         is_first,
@@ -285,7 +326,7 @@ fn row(listed: &Listed<'_>, is_first: bool, record: Record, time: &LocalTime) ->
         spark: spark(attempts),
         sent: html!("{}{}", number(firing), resolved),
         slowest: slowest.unwrap_or_default(),
-        last: attempts.last_answer(record, time),
+        last: join(answers.filter(|answer| !answer.is_empty()), html!("<br>")),
     }
 }
 

@@ -94,8 +94,7 @@ impl RecentTests {
 
 impl TestResult {
     fn of(cx: &Context<'_>, report: &TestReport, at: Time, is_resolved: bool) -> Self {
-        let by_integration = report.attempts.chunk_by(|a, b| (a.integration, a.index) == (b.integration, b.index));
-        let last: Vec<_> = by_integration.filter_map(<[_]>::last).collect();
+        let last: Vec<_> = report.last_attempts().collect();
         let messages = last.iter().filter(|attempt| !attempt.message.is_empty()).count();
         let bytes_each = MESSAGES_BYTES_MAX / messages.max(1);
 
