@@ -58,7 +58,7 @@ pub use label_names::{LABEL_NAMES, limits_label_names, matches, no_further_label
 pub use model::{Act, Draft, InvalidSilence, MatcherSets, MatcherText, Silence, SilenceId, State, Update, mutes};
 pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
-pub use schedule::{Days, Schedule, ScheduleError, Window};
+pub use schedule::{Days, EVERY_PREFIX, Schedule, ScheduleError, Window};
 pub use table::Counts;
 pub use versions::{Recorder, Revision, Version, matching};
 

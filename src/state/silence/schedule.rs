@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The comment prefix that makes a silence recurring.
-pub(super) const EVERY_PREFIX: &str = "EVERY!";
+pub const EVERY_PREFIX: &str = "EVERY!";
 
 const EXAMPLE: &str = "write it like: EVERY! tuesday 02:00-04:00 Europe/Berlin";
 const DAY_NAMES: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];

@@ -472,7 +472,15 @@ pub fn label<'a>(name: &'a str, value: &'a str) -> Label<'a> {
 
 #[must_use]
 pub fn matcher(matcher: &Matcher) -> Html {
-    Html::of(Label { name: matcher.name(), op: matcher.op().as_str(), value: matcher.value() })
+    matcher_of(matcher.name(), matcher.op(), matcher.value())
+}
+
+/// Renders a matcher like a label. A value that is empty, or begins or ends with a blank, is put in quotes.
+#[must_use]
+pub fn matcher_of(name: &str, op: MatchOp, value: &str) -> Html {
+    let needs_quotes = value.is_empty() || value != value.trim();
+    let value = if needs_quotes { format!("\"{value}\"") } else { value.to_owned() };
+    Html::of(Label { name, op: op.as_str(), value: &value })
 }
 
 /// Displays a label as a link to `href`.

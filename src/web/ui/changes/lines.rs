@@ -6,11 +6,11 @@ use crate::{
     web::ui::{
         address::Pairs,
         context::Context,
-        html::{Html, Label, Shown, cut, html},
+        html::{Html, Shown, html},
         shared::{
             filter::{quoted, unfinished_pattern},
             link_filter,
-            silence_text::no_further_labels,
+            silence_text::{no_further_labels, short_matcher},
         },
     },
 };
@@ -90,20 +90,10 @@ impl Line {
             return no_further_labels(&self.value, all.0.iter().map(|line| &*line.name));
         }
 
-        let alternatives = self.value.matches('|').count() + 1;
-        let value = if self.op == MatchOp::Regex && alternatives > 2 && self.value.len() > 60 {
-            let first: Vec<&str> = self.value.split('|').take(2).collect();
-            format!("{} or {} more", cut(&first.join("|"), 100), alternatives - 2)
-        } else if self.has_outer_blank() {
-            format!("\"{}\"", cut(&self.value, 120))
-        } else {
-            cut(&self.value, 120)
-        };
-
         if self.name.is_empty() && self.value.is_empty() {
             return html!("<span class=\"l\">new line</span>");
         }
-        Html::of(Label { name: &self.name, op: self.op.as_str(), value: &value })
+        short_matcher(&self.name, self.op, &self.value)
     }
 
     /// Compiles this line of the editor into a matcher. `budget` limits the total size of the form's regexes. The error

@@ -12,6 +12,7 @@ use crate::{
     web::ui::{
         context::Context,
         html::{count, cut, listing, shown_text},
+        shared::naming::alert_summary,
         snapshot::{ShownAlert, Snapshot},
     },
 };
@@ -185,8 +186,10 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Scope> {
         Some(listing(values.iter().map(|value| cut(value, 40))).text().to_owned())
     };
 
-    let (alone, subject) =
-        if selected.len() == 1 { ("Only this alert", "This alert") } else { ("Only these alerts", "These alerts") };
+    let (alone, subject) = match selected {
+        [alert] => (format!("Only this alert: {}", alert_summary(alert.labels())), "This alert"),
+        _ => ("Only these alerts".to_owned(), "These alerts"),
+    };
     let named = listed("alertname").map(|name| {
         let location = |word, label| listed(label).map(|values| format!(" {word} {values}")).unwrap_or_default();
         let text = format!("Everything named {name}{}{}", location("in", "namespace"), location("on", "cluster"));
@@ -195,7 +198,7 @@ pub fn scopes(cx: &Context<'_>, selected: &[&ShownAlert]) -> Vec<Scope> {
     let anywhere = only(|name| !LOCATION_LABELS.contains(&name));
     let is_narrower = anywhere.chosen().next().is_some() && named.as_ref().is_none_or(|(_, lines)| *lines != anywhere);
 
-    let mut choices = vec![("alert", alone.to_owned(), exact)];
+    let mut choices = vec![("alert", alone, exact)];
     if let Some(dropped) = on_any(&anywhere, selected)
         && is_narrower
         && !mixes_values(selected)

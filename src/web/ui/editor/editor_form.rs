@@ -286,6 +286,8 @@ impl Form {
         if self.author.trim().is_empty() {
             errors.push(html!("<b>An author is missing.</b> Who is to be asked about this?"));
         }
+        let annotations = untouched::annotations(&self.annotations, source.map(|old| &old.annotations));
+        let annotations = annotations.map_err(|error| errors.push(error)).unwrap_or_default();
 
         let preview = self.preview(cx, dispatcher, subject);
         errors.extend(preview.blocks);
@@ -305,7 +307,7 @@ impl Form {
             ends_at: times.end,
             created_by: untouched::line(&self.author, source.map(|old| &*old.created_by)),
             comment,
-            annotations: untouched::pairs(&self.annotations, source.map(|old| &old.annotations)),
+            annotations,
         })
     }
 
@@ -364,8 +366,10 @@ impl Form {
             return form;
         }
 
-        // Ending a silence overwrites its planned length, so its copy keeps the default.
-        if !silence.was_ended() {
+        if let Some(schedule) = subject.schedule() {
+            form.set_next_window(time, schedule);
+        } else if !silence.was_ended() {
+            // Ending a silence overwrites its planned length, so the copy of such a one keeps the default.
             let minutes = (((silence.ends_at - silence.starts_at).num_seconds() + 30) / 60).max(1);
             let text = format_prometheus_duration(std::time::Duration::from_secs(60 * minutes.unsigned_abs()));
             form.set_length(time, TimeDelta::minutes(minutes), &text);
@@ -390,6 +394,17 @@ impl Form {
             Some((value, ..)) => self.length = (*value).to_owned(),
             None if length <= SILENCE_MAX => self.typed = text.to_owned(),
             None => {}
+        }
+    }
+
+    /// Fills in the next window of `schedule`. If a choice of Repeat gives that schedule, it is selected, so that other
+    /// times give another schedule.
+    fn set_next_window(&mut self, time: &LocalTime, schedule: Schedule) {
+        let Some(window) = schedule.window_at(time.now) else { return };
+        self.repeat = Repeat::giving(schedule, time, window);
+        self.set_end(time, window.ends_at);
+        if self.repeat.uses_times() || window.starts_at > time.now {
+            self.starts = time.field(window.starts_at);
         }
     }
 
@@ -495,6 +510,10 @@ impl Form {
             _ if start.is_some_and(|start| start >= end) => Err(html!("<b>It would end before it begins.</b>")),
             // A schedule that is typed into the comment takes precedence.
             Ok(Some((typed, _))) => Ok(Some(typed)),
+            // A new series has only the windows of its schedule, so other times would be lost.
+            Ok(None) if self.repeat == Repeat::Unchanged && old.is_none() => {
+                subject.schedule().map(|schedule| repeat::with_window(schedule, time, start, end)).transpose()
+            }
             Ok(None) => {
                 let window = self.on_wall_clock(time, start.unwrap_or(time.now), end);
                 self.repeat.schedule(time, window, subject.schedule())

@@ -35,7 +35,7 @@ use super::{
     context::Context,
     html::{self, Html, html, push_html},
     layout::{Layout, Tab},
-    response::{render, see_other},
+    response::{kept_for_back, render, see_other},
     snapshot::ShownAlert,
 };
 use crate::{
@@ -179,7 +179,10 @@ fn form_page(
         scope_matchers: form.scopes.iter().map(|scope| matchers(&scope.coverage.lines, &scope.coverage.each)).collect(),
         form,
     };
-    render(status, &page)
+
+    // Only a form without the script has this field. The script has a draft of its own for Back.
+    let answer = render(status, &page);
+    if request.form.has("shown_end") { kept_for_back(answer) } else { answer }
 }
 
 /// Responds with only the preview, which the script requests as the form changes.

@@ -3,7 +3,8 @@
 use chrono::{Datelike as _, NaiveDateTime, TimeDelta, Timelike as _};
 
 use crate::{
-    state::silence::{Days, Schedule, ScheduleError},
+    base::clock::Time,
+    state::silence::{Days, Schedule, ScheduleError, Window},
     web::ui::{
         html::{Html, Shown, html},
         times::LocalTime,
@@ -70,10 +71,28 @@ impl Repeat {
         Schedule::new(days, from.time(), to.time(), time.zone).map(Some).map_err(|error| invalid(&error))
     }
 
+    /// Returns the choice that makes `schedule` from its `window`, or else [`Repeat::Unchanged`].
+    pub fn giving(schedule: Schedule, time: &LocalTime, window: Window) -> Self {
+        let times = (time.local(window.starts_at), time.local(window.ends_at));
+        let gives_it = |repeat: &Repeat| repeat.schedule(time, times, None) == Ok(Some(schedule));
+        CHOICES.into_iter().map(|(repeat, ..)| repeat).find(gives_it).unwrap_or(Repeat::Unchanged)
+    }
+
     /// Whether the schedule is made from the form's start and end.
     pub fn uses_times(self) -> bool {
         !matches!(self, Repeat::Never | Repeat::Unchanged)
     }
+}
+
+/// Returns `schedule` if it has a window from `start` to `end`, and else a message for the user. Without a `start`, that
+/// has to be the running or next window.
+pub fn with_window(schedule: Schedule, time: &LocalTime, start: Option<Time>, end: Time) -> Result<Schedule, Html> {
+    let is_same = |typed, planned| time.field(typed) == time.field(planned);
+    let fits = |window: Window| start.is_none_or(|at| is_same(at, window.starts_at)) && is_same(end, window.ends_at);
+    if schedule.window_at(start.unwrap_or(time.now)).is_some_and(fits) {
+        return Ok(schedule);
+    }
+    Err(html!("<b>These times do not fit “{}”.</b> To use them, choose another Repeat.", Shown(&schedule.describe())))
 }
 
 /// The message for a schedule that cannot be used.

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::web::ui::html::{Html, Shown, cut, html};
+
 /// Returns the value to save for an `<input>`. If the user did not edit the field, that is the old value `stored`.
 /// Otherwise it is `sent`, the value from the browser, trimmed.
 pub fn line(sent: &str, stored: Option<&str>) -> String {
@@ -18,19 +20,28 @@ pub fn text(sent: &str, stored: Option<&str>) -> String {
     stored.filter(|stored| normal(stored) == normal(sent)).map_or_else(|| normal(sent), str::to_owned)
 }
 
-/// Returns the name-value pairs to save, given those that the browser has `sent`. A name or value that the user did not
-/// edit keeps its exact text from `stored`. A new pair without a name is dropped.
-pub fn pairs(sent: &[(String, String)], stored: Option<&BTreeMap<String, String>>) -> BTreeMap<String, String> {
-    let pair = |(name, value): &(String, String)| {
-        let known = stored.into_iter().flatten().find(|(stored, _)| is_same_line(name, stored));
-        match known {
-            Some((name, stored)) => Some((name.clone(), line(value, Some(stored)))),
-            None if name.trim().is_empty() => None,
-            None => Some((line(name, None), line(value, None))),
-        }
-    };
+/// Returns the annotations to save, given those that the browser has `sent`. A name or value that the user did not edit
+/// keeps its exact text from `stored`. The error is a message for the user about one that would be lost.
+pub fn annotations(
+    sent: &[(String, String)],
+    stored: Option<&BTreeMap<String, String>>,
+) -> Result<BTreeMap<String, String>, Html> {
+    let mut all = BTreeMap::new();
+    for (name, value) in sent {
+        let is_known = |stored: &String| is_same_line(name, stored) && !all.contains_key(stored);
+        let (name, value) = match stored.into_iter().flatten().find(|(stored, _)| is_known(stored)) {
+            Some((name, stored)) => (name.clone(), line(value, Some(stored))),
+            None if !name.trim().is_empty() => (line(name, None), line(value, None)),
+            None if value.trim().is_empty() => continue,
+            None => return Err(html!("<b>The annotation “{}” has no name.</b>", Shown(&cut(value, 40)))),
+        };
 
-    sent.iter().filter_map(pair).collect()
+        if all.contains_key(&name) {
+            return Err(html!("<b>Two annotations have the name “{}”.</b> Rename one.", Shown(&cut(&name, 40))));
+        }
+        all.insert(name, value);
+    }
+    Ok(all)
 }
 
 fn is_same_line(sent: &str, stored: &str) -> bool {

@@ -127,10 +127,13 @@ impl Item {
         if let Some(hint) = karma_hint(term) {
             return Item::Bad(MatcherError::Syntax(hint));
         }
+        if terms::is_url(term) {
+            return Item::Words(words_of(term));
+        }
 
         match parse_matcher(mode, terms::double_quoted(term).as_deref().unwrap_or(term)) {
             Ok(matcher) => Item::Matcher(matcher),
-            Err(error) if term.contains(['=', '~', '!', '{', '}']) => Item::Bad(error),
+            Err(error) if term.contains(['=', '~', '{', '}']) || term.starts_with('!') => Item::Bad(error),
             Err(_) => Item::Words(words_of(term)),
         }
     }
@@ -306,6 +309,17 @@ mod tests {
         assert_eq!(
             items(&["a=b", "\"Disk Full\"", "{x=\"1\", y=~\"2\"}", "a=~\"(\"", " ", "=x"]),
             ["matcher a=\"b\"", "words disk+full", "matcher x=\"1\"", "matcher y=~\"2\"", "bad a=~\"(\"", "bad =x"]
+        );
+    }
+
+    #[test]
+    fn urls_and_exclamations_are_words() {
+        for word in ["full!", "https://x.example/d?a=1,b={c}&e=~f", "x.example/d?a=1", "http://x/#!/a", "why?"] {
+            assert_eq!(items(&[&format!("{word} a=b")]), [format!("words {word}"), "matcher a=\"b\"".to_owned()]);
+        }
+        assert_eq!(
+            items(&["url=http://x/?a=1", "ready?=\"no\"", "!full"]),
+            ["matcher url=\"http://x/?a=1\"", "matcher ready?=\"no\"", "bad !full"]
         );
     }
 

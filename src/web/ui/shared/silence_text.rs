@@ -1,9 +1,9 @@
 //! Short descriptions of a silence and of its matchers.
 
 use crate::{
-    alert::matcher::Matcher,
+    alert::matcher::{MatchOp, Matcher},
     state::silence::{self, Silence, limits_label_names},
-    web::ui::html::{Html, Shown, cut, html, matcher},
+    web::ui::html::{Html, Shown, cut, html, matcher_of},
 };
 
 /// Returns the note that the author of an acknowledgement wrote, or `None` if there is none or only the default.
@@ -24,15 +24,25 @@ pub fn silence_summary(silence: &Silence) -> Html {
     if silence.created_by.is_empty() { what } else { html!("{} ({})", what, Shown(&cut(&silence.created_by, 40))) }
 }
 
-/// The matchers of a silence, formatted like labels.
-pub fn matchers(silence: &Silence) -> Vec<Html> {
+/// Renders a matcher like a label, with a long value cut short. Of a long list of alternatives, two are shown.
+pub fn short_matcher(name: &str, op: MatchOp, value: &str) -> Html {
+    let alternatives = value.matches('|').count() + 1;
+    if op.is_regex() && alternatives > 2 && value.len() > 60 {
+        let first: Vec<&str> = value.split('|').take(2).collect();
+        return matcher_of(name, op, &format!("{} or {} more", cut(&first.join("|"), 100), alternatives - 2));
+    }
+    matcher_of(name, op, &cut(value, 120))
+}
+
+/// The matchers of a silence, each formatted by `render`.
+pub fn matchers(silence: &Silence, render: fn(&str, MatchOp, &str) -> Html) -> Vec<Html> {
     let sets = silence.matcher_sets.iter().flat_map(|set| set.iter());
     let names = sets.clone().map(Matcher::name);
     sets.map(|m| {
         if limits_label_names(m.name(), m.op(), m.value()) {
             no_further_labels(m.value(), names.clone())
         } else {
-            matcher(m)
+            render(m.name(), m.op(), m.value())
         }
     })
     .collect()

@@ -48,6 +48,13 @@ pub fn has_quoted_value(term: &str) -> bool {
     value_of(term).is_some_and(|value| value.trim_start().starts_with('"'))
 }
 
+/// Whether `text` begins with a URL, whose `=` is no operator. Without a scheme, its `?` tells it from a matcher.
+pub fn is_url(text: &str) -> bool {
+    let name = text.split(|c| is_separator(c) || "{}=!~\"".contains(c)).next().unwrap_or_default();
+    let has_scheme = name.starts_with("http://") || name.starts_with("https://");
+    has_scheme || (name.contains('?') && !has_quoted_value(text))
+}
+
 /// Rewrites a matcher whose value is in single quotes or backticks, which Prometheus allows, with double quotes.
 /// Returns `None` for any other `term`.
 pub fn double_quoted(term: &str) -> Option<String> {
@@ -107,6 +114,9 @@ fn begins_matcher(text: &str) -> bool {
 /// Returns the length in bytes of the first term of `text`. It is never 0, because the caller has removed leading
 /// separators and the expected brace.
 fn term_length(text: &str, in_braces: bool, has_long_values: bool) -> usize {
+    if !in_braces && is_url(text) {
+        return text.find(char::is_whitespace).unwrap_or(text.len());
+    }
     let Some(value) = value_of(text) else { return word_length(text, in_braces) };
 
     let rest = match after_quoted(value.trim_start()) {

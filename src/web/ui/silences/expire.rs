@@ -48,6 +48,8 @@ struct ExpirePage {
     effect: Html,
     /// The alerts that the silences cover.
     alerts: Html,
+    /// The URL that ends a series which would go on, because only its running window is chosen.
+    end_series: Option<String>,
     /// The other people whose acknowledgements would end.
     colleagues: Html,
     button: &'static str,
@@ -126,6 +128,8 @@ fn confirmation(
         layout: cx.layout(Tab::Silences, title.clone()),
         effect: effect_of_expiry(cx, dispatcher, &chosen),
         alerts: covered_alerts(cx, &chosen),
+        end_series: continued_series(silences, &chosen)
+            .map(|next| request.to(&format!("silences/{}/expire", escaped(next.as_str()))).build()),
         colleagues: listing(colleagues(cx, &chosen).into_iter().map(bdi)),
         button,
         fields: chosen.iter().map(|(silence, _)| (silence.id.to_string(), former::times(silence))).collect(),
@@ -206,6 +210,12 @@ fn former_times(cx: &Context<'_>, silences: &Silences, ids: &[&str]) -> Vec<(Sil
         Some((silence.id.clone(), times))
     };
     ids.iter().take(AT_ONCE_MAX).filter_map(of).collect()
+}
+
+/// Returns the next window of a series whose running window is among the `chosen` silences, unless it is chosen too.
+fn continued_series(silences: &Silences, chosen: &Chosen) -> Option<SilenceId> {
+    let mut next_windows = chosen.iter().filter_map(|(silence, _)| saving::next_window(silences, silence));
+    next_windows.find(|next| chosen.iter().all(|(silence, _)| silence.id != *next))
 }
 
 fn colleagues<'c>(cx: &Context<'_>, chosen: &'c Chosen) -> BTreeSet<&'c str> {

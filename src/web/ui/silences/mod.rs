@@ -192,8 +192,7 @@ pub async fn detail_page(
 
     let effects = Effects::of(snapshot);
     let history = LastSilenced::query(decisions, std::iter::once(&*silence)).await;
-    let mut view = SilenceView::of(request, snapshot, &silence, state, &effects, &history);
-    view.is_alone = true;
+    let view = SilenceView::of(request, snapshot, &silence, state, &effects, &history).alone(&silence);
 
     let mut alerts: Vec<&ShownAlert> = match state {
         State::Active => silenced(snapshot, &silence),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     alert::matcher::{MatchOp, Matcher},
-    state::silence::{Silence, State},
+    state::silence::{EVERY_PREFIX, Silence, State},
     web::ui::{
         html::{Html, Shown, html},
         shared::filter::{Filter, Item, contains},
@@ -52,7 +52,9 @@ fn agrees(own: &Matcher, wanted: &Matcher) -> bool {
 /// Whether `text` occurs in the comment, author, id, annotations or matchers of `silence`.
 fn has_text(silence: &Silence, text: &str) -> bool {
     let mut matchers = silence.matcher_sets.iter().flatten();
-    contains(&silence.comment, text)
+    // No page shows this prefix.
+    let comment = silence.comment.strip_prefix(EVERY_PREFIX).unwrap_or(&silence.comment);
+    contains(comment, text)
         || contains(&silence.created_by, text)
         || contains(silence.id.as_str(), text)
         || silence.annotations.iter().any(|(name, value)| contains(name, text) || contains(value, text))

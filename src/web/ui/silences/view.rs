@@ -8,13 +8,13 @@ use crate::{
     state::silence::{self, Act, Silence, SilenceId, State},
     web::ui::{
         address::{UrlBuilder, escaped},
-        html::{Html, Icon, Linked, Shown, bdi, cut, html, number, shown_text},
+        html::{Html, Icon, Linked, Shown, bdi, cut, html, matcher_of, number, shown_text},
         request::PageRequest,
         severities::SeverityCounts,
         shared::{
             forecast, former,
             naming::{affected, is_technical},
-            silence_text::matchers,
+            silence_text::{matchers, short_matcher},
         },
         snapshot::{ShownAlert, Snapshot},
         times::LocalTime,
@@ -136,6 +136,11 @@ impl SilenceView {
             is_alone: false,
         }
     }
+
+    /// Returns the view for the page of `silence`, which has all its matchers in full.
+    pub fn alone(self, silence: &Silence) -> Self {
+        SilenceView { matchers: matchers(silence, matcher_of), folded: Vec::new(), is_alone: true, ..self }
+    }
 }
 
 /// Splits the matchers of `silence` into visible and collapsed ones. A silence made for selected alerts has a matcher
@@ -147,12 +152,12 @@ fn split_matchers(silence: &Silence) -> (Vec<Html>, Vec<Html>) {
 
     let is_exact = own.iter().any(|matcher| matcher.name() == silence::LABEL_NAMES);
     if !is_exact || affected(&labels).is_empty() || own.iter().filter(|matcher| is_folded(matcher)).count() < 2 {
-        return (matchers(silence), Vec::new());
+        return (matchers(silence, short_matcher), Vec::new());
     }
 
     let mut shown = Vec::new();
     let mut folded = Vec::new();
-    for (matcher, html) in own.iter().zip(matchers(silence)) {
+    for (matcher, html) in own.iter().zip(matchers(silence, short_matcher)) {
         if is_folded(matcher) || matcher.name() == silence::LABEL_NAMES { folded.push(html) } else { shown.push(html) }
     }
     (shown, folded)
@@ -193,7 +198,11 @@ fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
             time.short(silence.starts_at),
             time.short(forecast::latest_end(silence))
         ),
-        State::Active => html!("ends in <b>{}</b>, {}", time.until(silence.ends_at), time.short(silence.ends_at)),
+        State::Active => {
+            let schedule = silence.schedule().map(|(schedule, _)| schedule).or_else(|| silence.former_schedule());
+            let series = schedule.map(|it| html!("a window of the series <b>{}</b><br>", Shown(&it.describe())));
+            html!("{}ends in <b>{}</b>, {}", series, time.until(silence.ends_at), time.short(silence.ends_at))
+        }
         State::Pending => html!(
             "starts in <b>{}</b>, {}; ends {}",
             time.until(silence.starts_at),

@@ -725,3 +725,106 @@ async fn a_second_tap_on_a_hanging_test_sends_nothing_and_any_node_shows_the_res
     press(&browser, "/status/test", &[("receiver", "default")]).await;
     assert_eq!(sent.load(Ordering::SeqCst), 2, "a new page sends a new test");
 }
+
+#[tokio::test]
+async fn an_annotation_that_would_be_lost_is_an_error() {
+    for (pairs, error) in [
+        (&[("", "T-1")][..], Some("The annotation “T-1” has no name")),
+        (&[("a", "1"), (" a ", "2")], Some("Two annotations have the name “a”")),
+        (&[("a", "1"), (" ", " "), ("b", "")], None),
+    ] {
+        let browser = Browser::new();
+        let mut form = editor(&browser, NEW).await;
+        let typed = pairs.iter().flat_map(|(name, value)| [("an", *name), ("av", *value)]);
+        form.1.extend(typed.map(|(field, text)| (field.to_owned(), text.to_owned())));
+
+        let reply = form.send(&browser).await;
+        let Some(error) = error else {
+            assert_eq!(Vec::from_iter(only(&browser).annotations.keys()), ["a", "b"]);
+            continue;
+        };
+        assert!(reply.text.contains(error) && unexpired(&browser).is_empty(), "{}", reply.text);
+        assert!(pairs.iter().all(|(_, value)| reply.text.contains(&format!("name=\"av\" value=\"{value}\""))));
+    }
+}
+
+#[tokio::test]
+async fn a_recreated_series_has_the_typed_times_or_says_that_they_do_not_fit() {
+    for (schedule, moved) in [
+        ("tuesday 02:00-04:00 UTC", Some("EVERY! friday 22:00-23:30 UTC backup")),
+        ("day 02:00-04:00 UTC", Some("EVERY! day 22:00-23:30 UTC backup")),
+        ("tuesday 02:00-04:00 Asia/Tokyo", None),
+        ("saturday:sunday 02:00-04:00 UTC", None),
+    ] {
+        let browser = Browser::new();
+        let comment = format!("EVERY! {schedule} backup");
+        create(&browser, &[("comment", &comment), ("sa", "2096-01-01T00:00")]).await;
+        let old = only(&browser);
+        browser.api.silences.expire(old.id.as_str(), &Default::default()).await.unwrap();
+
+        let times = [("sa", "2096-01-06T22:00"), ("ea", "2096-01-06T23:30")];
+        let reply = editor_of(&browser, &old).await.with(&times).send(&browser).await;
+        match moved {
+            Some(moved) => assert_eq!(&*only(&browser).comment, moved),
+            None => assert!(reply.text.contains("These times do not fit") && unexpired(&browser).is_empty()),
+        }
+
+        assert_eq!(editor_of(&browser, &old).await.send(&browser).await.status, 303, "{schedule}");
+        let schedule_of = |silence: &Silence| Some(silence.schedule()?.0);
+        assert!(unexpired(&browser).iter().any(|new| schedule_of(new) == schedule_of(&old)), "{schedule}");
+    }
+}
+
+#[tokio::test]
+async fn a_running_window_says_that_it_repeats_and_its_hidden_prefix_is_not_searched() {
+    let browser = Browser::new();
+    create(&browser, &[("repeat", "daily")]).await;
+    let (next, running): (Vec<_>, Vec<_>) = unexpired(&browser).into_iter().partition(|it| it.schedule().is_some());
+
+    let end = format!("/silences/{}/expire", running[0].id);
+    for path in ["/silences", &format!("/silences/{}", running[0].id), &end] {
+        assert!(browser.page(path).await.contains("a window of the series <b>every day"), "{path}");
+    }
+    assert!(browser.page(&end).await.contains(&format!("{}/expire\">end its series", next[0].id)));
+    let both = format!("/silences/expire?id={}&id={}", running[0].id, next[0].id);
+    assert!(!browser.page(&both).await.contains("end its series"));
+
+    for (word, is_found) in [("EVERY!", false), ("patching", true)] {
+        let page = browser.page(&format!("/silences?state=pending&filter={word}")).await;
+        assert_eq!(page.contains("1 of 1 pending silence"), is_found, "{word}");
+    }
+}
+
+#[tokio::test]
+async fn the_list_shortens_a_long_expression_and_quotes_an_empty_value() {
+    let browser = Browser::new();
+    let hosts = Vec::from_iter((0..40).map(|n| format!("host-{n}"))).join("|");
+    let path = format!("/silences/new?comment=c&filter=host%3D~%22{}%22&filter=env!%3D%22%22", escaped(&hosts));
+    assert_eq!(editor(&browser, &path).await.send(&browser).await.status, 303);
+
+    let list = browser.page("/silences").await;
+    assert!(list.contains("<bdi>host-0|host-1 or 38 more</bdi>") && list.contains("env!=</i><bdi>&quot;&quot;<"));
+    assert!(browser.page(&format!("/silences/{}", only(&browser).id)).await.contains(&format!("<bdi>{hosts}<")));
+}
+
+#[tokio::test]
+async fn status_shows_a_failed_test_until_one_is_delivered() {
+    let config = "{route: {receiver: r}, receivers: [{name: r, webhook_configs: [{url: 'http://127.0.0.1:1/'}]}]}";
+    let browser = Browser::of(crate::web::api::testing::api(config), &WebOptions::default(), "");
+    let tests = AtomicUsize::new(0);
+    let run: TestReceiver = Arc::new(move |receiver, _| {
+        let (outcome, message) = match tests.fetch_add(1, Ordering::SeqCst) {
+            0 => (TestOutcome::Failed, "unexpected status code 403".to_owned()),
+            _ => (TestOutcome::Sent, String::new()),
+        };
+        let attempt = TestAttempt { integration: "webhook", index: 0, attempt: 1, outcome, message, seconds: 0.0 };
+        Box::pin(async move { Ok(TestReport { receiver, attempts: vec![attempt] }) })
+    });
+    browser.api.enable_receiver_tests(ReceiverTests { open: true, run });
+
+    for texts in [["test failed", "test: answered 403"], ["1 failed before", "test: delivered"]] {
+        press(&browser, "/status/test", &[("receiver", "r")]).await;
+        let page = browser.page("/status").await;
+        assert!(texts.iter().all(|text| page.contains(text)), "{page}");
+    }
+}

@@ -42,7 +42,8 @@ async fn a_scope_is_named_by_the_labels_that_it_drops() {
         browser.post_labels(&[labels]).await;
         let page = browser.page(&format!("/silences/new?from={}", id(labels))).await;
 
-        assert_eq!(scopes(&page), [&["Only this alert"], wider].concat());
+        let name = crate::web::ui::shared::naming::alert_summary(&Labels::from_pairs(labels.iter().copied()));
+        assert_eq!(scopes(&page), [&[&*format!("Only this alert: {name}")], wider].concat());
     }
 }
 

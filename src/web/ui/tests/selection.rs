@@ -39,7 +39,7 @@ async fn one_alert_is_silenced_alone_unless_the_user_widens_it() {
 
         browser.post_labels(&[&replica, &database]).await;
         let page = browser.page(&path).await;
-        for text in ["Only this alert (1 alert)", "on any pod (2 alerts)", "named CrashLoop in cart (3 alerts)"] {
+        for text in ["Only this alert: CrashLoop", "on any pod (2 alerts)", "named CrashLoop in cart (3 alerts)"] {
             assert!(page.contains(text), "{text}");
         }
     }
