@@ -3,18 +3,22 @@
 use serde_json::json;
 
 use crate::{
-    PHONE,
+    DESKTOP, PHONE,
     changing::{config, many},
     driver::{Driver, Window},
     engines::in_each_engine,
-    night::{Night, run_cases_in},
+    night::{Night, pod_alert, run_cases_in},
     support::{Server, dir_with, hook::Hook},
     tasks::ENTER,
 };
 
 const TAB: &str = "\u{e004}";
 
-in_each_engine!(nothing_covers_the_focused_element, keys_and_buttons_act_on_what_the_list_shows);
+in_each_engine!(
+    nothing_covers_the_focused_element,
+    the_button_for_news_leaves_the_focus_in_sight,
+    keys_and_buttons_act_on_what_the_list_shows
+);
 
 fn wait_until_uncovered(w: &Window<'_>) {
     w.wait_until(
@@ -44,7 +48,11 @@ fn nothing_covers_the_focused_element(driver: &Driver) {
     walk(TAB, 12);
     walk("k", 12);
 
-    // Only a wider screen has ticks, and their bar.
+    w.press("x");
+    w.see_text("#nsel", "1 selected");
+    walk("j", 12);
+    w.click_on(".selbar [type=reset]");
+
     w.set_size(1280, 500);
     w.wait_until("innerWidth > 1000");
     w.reload();
@@ -54,6 +62,33 @@ fn nothing_covers_the_focused_element(driver: &Driver) {
     walk(TAB, 8);
 }
 
+fn the_button_for_news_leaves_the_focus_in_sight(driver: &Driver) {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let server = Server::start(dir.path(), &[]);
+    for n in 0..45 {
+        server.post_alerts(&many(["Down", "Slow"][n % 2], &format!("n{n}"), "warning", 1));
+    }
+    let w = driver.open(DESKTOP);
+    w.go(&format!("http://{}/alerts", server.address));
+    server.post_alerts(&many("SomethingWithQuiteALongName", "other", "critical", 1));
+    w.see(".pill.critical");
+
+    w.run("document.querySelector('#facets a').focus()", &[]);
+    for _ in 0..6 {
+        w.press(TAB);
+        wait_until_uncovered(&w);
+    }
+
+    // The user scrolls the focused row to where the button is.
+    let script = "const line = document.querySelectorAll('.g summary')[5], top = el => el.getBoundingClientRect().top;
+        line.focus();
+        for (const _ of [1, 2]) scrollBy(0, top(line) - top(document.querySelector('.pill')))";
+    w.run(script, &[]);
+    w.see(".news.away .pill");
+    wait_until_uncovered(&w);
+}
+
 fn keys_and_buttons_act_on_what_the_list_shows(driver: &Driver) {
     run_cases_in(
         driver,
@@ -61,6 +96,7 @@ fn keys_and_buttons_act_on_what_the_list_shows(driver: &Driver) {
             a_hidden_tick_is_counted_and_is_not_the_focus,
             both_copies_of_an_alert_have_one_tick,
             an_ended_silence_loses_its_tick,
+            a_tick_ends_with_its_alert_wherever_the_user_is,
         ],
     );
 }
@@ -106,6 +142,33 @@ fn both_copies_of_an_alert_have_one_tick(night: &Night<'_>) {
         w.click_on(&tick_box(night, "cart-1"));
         assert_eq!(w.all(".pick :checked").len(), ticked);
     }
+}
+
+fn a_tick_ends_with_its_alert_wherever_the_user_is(night: &Night<'_>) {
+    let w = night.window;
+    let end = |pod: &str| {
+        let mut alert = pod_alert("CrashLooping", "payments", pod);
+        alert["endsAt"] = chrono::Utc::now().to_rfc3339().into();
+        night.server.post_alerts(&json!([alert]));
+    };
+    night.go("/alerts");
+    for pod in ["ledger-1", "ledger-2", "cart-1"] {
+        w.click_on(&tick_box(night, pod));
+    }
+
+    night.go("/alerts?filter=cart");
+    w.see_text("#nsel", "3 selected, 2 not shown here");
+    end("ledger-1");
+    w.see_text("#nsel", "2 selected, 1 not shown here");
+
+    // Starts are shown in whole seconds.
+    night.go("/help");
+    end("ledger-2");
+    crate::support::pass(std::time::Duration::from_secs(1));
+    night.server.post_alerts(&json!([pod_alert("CrashLooping", "payments", "ledger-2")]));
+    night.go("/alerts");
+    w.wait_until("document.querySelector('#nsel').textContent === '1 selected'");
+    w.click_on(".selbar [type=reset]");
 }
 
 fn an_ended_silence_loses_its_tick(night: &Night<'_>) {

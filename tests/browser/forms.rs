@@ -27,6 +27,8 @@ fn forms_act_once_and_survive_back(driver: &Driver) {
             the_editor_saves_what_it_shows_after_back,
             the_editor_keeps_added_lines_through_an_error_and_a_reload,
             back_to_an_editor_does_not_take_back_a_later_change,
+            back_from_a_conflict_has_the_input,
+            added_annotations_survive_an_error_and_a_reload,
             back_from_a_saved_edit_can_correct_it,
             back_from_an_edit_of_the_matchers_can_correct_it,
             back_and_save_neither_extend_again_nor_move_a_time,
@@ -130,6 +132,40 @@ fn back_to_an_editor_does_not_take_back_a_later_change(night: &Night<'_>) {
     w.see_text("#done", "Silence changed");
     let saved = only(night, "active");
     assert_eq!((&saved["endsAt"], &saved["comment"]), (&extended["endsAt"], &json!("migration, part 2")));
+}
+
+fn back_from_a_conflict_has_the_input(night: &Night<'_>) {
+    let w = night.window;
+    night.go(&format!("/silences/{}/edit", night.silence("cart-1")));
+    w.type_into("#cm", ", part 2");
+    let mut extended = only(night, "active");
+    extended["endsAt"] = (time(&extended["endsAt"]) + TimeDelta::hours(2)).to_rfc3339().into();
+    assert_eq!(night.server.post("/api/v2/silences", &extended).unwrap().0, 200);
+
+    w.click_on(SAVE);
+    w.see_text("#errors", "changed meanwhile");
+    w.back();
+    w.wait_until("!document.querySelector('#errors') && cm.value === 'migration, part 2'");
+}
+
+fn added_annotations_survive_an_error_and_a_reload(night: &Night<'_>) {
+    let w = night.window;
+    night.go(&format!("{LEDGER_1}&comment=deploy"));
+    w.type_into("#au", "minh");
+    night.click("summary", "Annotations");
+    w.type_into("#av", "T-1");
+    w.click_on("[data-add-annotation]");
+    w.type_into("#an-1", "owner");
+    w.type_into("#av-1", "db");
+    w.click_on(SAVE);
+    w.see_text("#errors", "“T-1” has no name");
+
+    w.back();
+    w.reload();
+    w.type_into("#an", "ticket");
+    w.click_on(SAVE);
+    w.see("#done");
+    assert_eq!(only(night, "active")["annotations"], json!({"ticket": "T-1", "owner": "db"}));
 }
 
 fn back_from_a_saved_edit_can_correct_it(night: &Night<'_>) {
@@ -356,4 +392,23 @@ receivers:
     assert!(alerts[1].path.starts_with(&format!("/v2/alerts/{}/close", alerts[0].json["alias"].as_str().unwrap())));
     assert!(messages[0].json.to_string().contains("FIRING") && messages[1].json.to_string().contains("RESOLVED"));
     assert!(smtp.mails()[0].text.contains("FIRING") && smtp.mails()[1].text.contains("RESOLVED"));
+}
+
+#[test]
+fn without_script_back_leads_to_the_page_of_errors() {
+    let Some(driver) = Driver::shared() else { return };
+    let dir = dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    let server = Server::start(dir.path(), &[]);
+    let w = driver.open(Device { script: false, ..DESKTOP });
+    w.go(&format!("http://{}{LEDGER_1}&comment=deploy", server.address));
+    w.type_into("#au", "minh");
+    w.type_into("#for", "soon");
+    w.click_on(SAVE);
+    w.see("#errors");
+
+    w.clear("#for");
+    w.click_on(SAVE);
+    w.see("#done");
+    w.back();
+    w.see_text("#errors", "is no duration");
 }

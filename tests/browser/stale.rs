@@ -207,3 +207,26 @@ fn a_link_of_alertmanager_needs_no_slash_after_the_hash() {
     window.go(&format!("http://{}/status#receivers", server.address));
     assert!(window.url().ends_with("/status#receivers"));
 }
+
+#[test]
+fn blocked_site_data_stops_no_script() {
+    let Some(driver) = Driver::shared() else { return };
+    let dir = dir_with(CONFIG);
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&json!([firing("A", "1", "warning", 30)]));
+    let window = driver.open(DESKTOP);
+    window.run_first(
+        "for (const name of ['localStorage', 'sessionStorage'])
+            Object.defineProperty(window, name, {get() { throw new DOMException('denied', 'SecurityError') }})",
+    );
+
+    window.go(&format!("http://{}/alerts", server.address));
+    window.click_on(".pick input");
+    server.post_alerts(&json!([firing("B", "1", "warning", 0)]));
+    window.see_text(".pill", "1 new group");
+    window.click(&window.see_text(".selbar .btn", "Silence them"));
+    window.see_text(".lead", "From A");
+    window.type_into("#for", "3d");
+    window.see_text("#es", "3 d");
+    assert_eq!(window.console_errors(), Vec::<String>::new());
+}

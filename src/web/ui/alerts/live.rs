@@ -14,7 +14,7 @@ use askama::Template;
 use http::StatusCode;
 use xxhash_rust::xxh64::xxh64;
 
-use super::{heartbeats, overview::Overview};
+use super::{heartbeats, overview::Overview, ticks};
 use crate::{
     alert::{Entry, Fingerprint, FingerprintMap},
     base::clock::Time,
@@ -76,18 +76,39 @@ struct Rows<'r> {
 
 /// The page of the list that the browser would get by a reload.
 struct Page {
-    /// The id of each group or row, and of its first alert. Those that have only moved up from the next page are left
-    /// out, because they are not new.
-    listed: Vec<(Fingerprint, Fingerprint)>,
+    /// Its groups or rows, except the suppressed groups at the bottom, and what has only moved up from the next page.
+    listed: Vec<Listed>,
     /// The count below the list, such as `50 of 70 groups`.
     size: String,
     more_suppressed: String,
+}
+
+/// A group or row that belongs on the page.
+struct Listed {
+    id: Fingerprint,
+    first_alert: Fingerprint,
+    /// Whether it has begun to fire since the page was loaded. Otherwise another page or state had it before.
+    is_new: bool,
+}
+
+impl Listed {
+    fn of(request: &PageRequest, id: Fingerprint, members: &[Member<'_>]) -> Option<Self> {
+        let loaded_at = request.query.text("loaded").and_then(|millis| millis.parse().ok()).unwrap_or(0);
+        let has_begun = |member: &Member<'_>| member.alert.entry.lock().accepted_at.timestamp_millis() >= loaded_at;
+        let firing = || members.iter().filter(|member| member.is_firing());
+
+        let is_new = firing().next().is_some() && firing().all(has_begun);
+        Some(Listed { id, first_alert: members.first()?.id(), is_new })
+    }
 }
 
 pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Option<Time>) -> Answer {
     let Context { request, snapshot, .. } = *cx;
     if request.query.has("header") {
         return render(StatusCode::OK, &LiveHeader { layout: cx.layout(Tab::None, "") });
+    }
+    if request.query.has("ticked") {
+        return ticks::fragment(cx);
     }
 
     // A list that was opened before an upgrade names its rows otherwise, and would strike them all out.
@@ -125,8 +146,8 @@ pub fn fragment(cx: &Context<'_>, dispatcher: &Dispatcher, last_received_at: Opt
 
 /// Whether `key` was within the page when that was loaded. The parameter `until` has the key at which the page ended,
 /// if there was a next one.
-fn is_within(request: &PageRequest, until: &str, key: &SortKey) -> bool {
-    request.query.text(until).and_then(SortKey::parse).is_none_or(|until| *key <= until)
+fn is_within(request: &PageRequest, key: &SortKey) -> bool {
+    request.query.text("until").and_then(SortKey::parse).is_none_or(|until| *key <= until)
 }
 
 fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Page) {
@@ -143,12 +164,8 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Pag
     let head_chooser = LabelChooser::among_groups(shown.iter()).beside(gone.iter().map(|alert| alert.labels()));
     let groups = parameters().filter_map(|text| group(writer, text, &shown, &head_chooser)).collect();
 
-    let mut listed = Vec::new();
-    for (section, until) in [(&page.main, "until"), (&page.suppressed, "suppressed_until")] {
-        let within = section.items.iter().filter(|group| is_within(request, until, &group.sort_key(query.sort)));
-        listed.extend(within.filter_map(|group| Some((group.id, group.members.first()?.id()))));
-    }
-
+    let within = page.main.items.iter().filter(|group| is_within(request, &group.sort_key(query.sort)));
+    let listed = within.filter_map(|group| Listed::of(request, group.id, &group.members)).collect();
     let page = Page { listed, size: page.main.size("group", "groups"), more_suppressed: page.more_suppressed() };
     (Rows { groups, ..Rows::default() }, page)
 }
@@ -206,8 +223,8 @@ fn table<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> (Rows<'s>, Page
     let rows = parameters.into_iter().zip(rows).collect();
 
     let page = grouping::table(query, matching);
-    let within = page.items.iter().filter(|member| is_within(request, "until", &member.sort_key(query)));
-    let listed = within.map(|member| (member.id(), member.id())).collect();
+    let within = page.items.iter().filter(|member| is_within(request, &member.sort_key(query)));
+    let listed = within.filter_map(|member| Listed::of(request, member.id(), &[*member])).collect();
     let page = Page { listed, size: page.size("alert", "alerts"), more_suppressed: String::new() };
     (Rows { rows, ..Rows::default() }, page)
 }

@@ -12,6 +12,7 @@ pub(super) mod live;
 mod overview;
 pub(super) mod stream;
 pub(super) mod suggest;
+mod ticks;
 mod wall;
 
 use askama::Template;
@@ -95,8 +96,6 @@ struct List {
     /// The footer: the number of groups or rows, and a description of their order.
     foot: Option<(String, &'static str)>,
     next: Option<SortKey>,
-    /// The key of the last suppressed group, if further ones do not fit on the page.
-    suppressed_until: Option<SortKey>,
 }
 
 /// The section of groups without active or acknowledged alerts.
@@ -170,9 +169,10 @@ pub fn page(
     }
 
     let overview = Overview::of(cx, &layout, &query, &matching, true);
-    let bounds = [("after", &query.after), ("until", &list.next), ("suppressed_until", &list.suppressed_until)];
+    let bounds = [("after", &query.after), ("until", &list.next)];
     let bounds = bounds.into_iter().filter_map(|(name, key)| Some((name, key.as_ref()?.text())));
-    let live = bounds.fold(query.fragment(request, "ui/live"), |to, (name, key)| to.with(name, &key));
+    let live = query.fragment(request, "ui/live").with("loaded", &snapshot.now.timestamp_millis().to_string());
+    let live = bounds.fold(live, |to, (name, key)| to.with(name, &key));
     let mut live = query.created.iter().fold(live, |to, id| to.with("created", id));
     if list.next.is_some() || query.after.is_some() {
         live = live.with("all", &Content::of(&grouping::on_all_pages(&query, &matching), false).to_string());
@@ -317,7 +317,6 @@ fn groups<'s>(writer: &RowWriter<'s>, matching: &[Member<'s>]) -> List {
     };
     list.foot = (page.main.total > 0).then(|| (page.main.size("group", "groups"), order));
     list.next = page.main.next;
-    list.suppressed_until = page.suppressed.next;
     list
 }
 

@@ -1,8 +1,11 @@
 
 // ---- The state of the silence editor: its fields, and the markup of its matchers. The tab's history keeps it as a
 // draft. A page takes it from there when it loads, and draws all else from it. ----
-/* global $, $$, parse */
-/* exported keepDraft, reopenForDraft, restoreDraft, offerScopes, drawFromFields */
+/* global $, $$, parse, tabStore */
+/* exported addAnnotation, keepDraft, reopenForDraft, restoreDraft, offerScopes, drawFromFields */
+
+/** The tab's storage has the id of the draft that was just sent, and a key for each one that was saved. */
+const SENT = 'carillon-sent', SAVED = 'carillon-saved-';
 
 const lineFields = line => ['n', 'o', 'v'].map(name => $(`[name=${name}]`, line));
 
@@ -33,7 +36,7 @@ function drawFromFields(form) {
 
   const isFromSource = String(coverage) === firstCoverage || coverage.every(line => scopes.flat().includes(line));
   $('#source').classList.toggle('outdated', !isFromSource);
-  for (const button of $$('[data-addrow]')) button.hidden = false;
+  for (const button of $$('[data-addrow], [data-add-annotation]')) button.hidden = false;
 
   const { author, me } = form.elements, own = $('#own-name').value;
   const isOtherName = 'new' in form.dataset && own && author.value && author.value !== own;
@@ -61,7 +64,9 @@ function keepDraft(form) {
     const draft = String(new URLSearchParams(new FormData(form))), url = new URL(location.href);
     // The draft has the extended end. After Back from saving it, the parameter would extend the silence once more.
     url.searchParams.delete('extend');
-    history.replaceState({ draft, matchers: $('#matchers').innerHTML, isSent: event?.type === 'submit' }, '', url);
+    const sentAs = event?.type === 'submit' ? String(Date.now()) : '';
+    tabStore.set(SENT, sentAs);
+    history.replaceState({ draft, matchers: $('#matchers').innerHTML, sentAs }, '', url);
   }
 
   // The browser's own memory would lose added lines, and change fields behind the script's back.
@@ -83,6 +88,12 @@ function keepDraft(form) {
   });
 }
 
+/** Whether the draft was sent, and the next page has confirmed it. */
+const isDraftSaved = () => !!tabStore.get(SAVED + history.state.sentAs);
+
+if ($('#done') && tabStore.get(SENT)) tabStore.set(SAVED + tabStore.get(SENT), '1');
+tabStore.set(SENT, '');
+
 function restoreLines(draft) {
   const columns = ['n', 'o', 'v'].map(name => draft.getAll(name));
   $$('#matchers .mrow').forEach((line, index) => {
@@ -91,25 +102,34 @@ function restoreLines(draft) {
   });
 }
 
-function restoreAnnotations(form, draft) {
-  const rows = () => $$('.row2:has([name=an])', form), values = draft.getAll('av');
-  while (rows().length < values.length) {
-    const last = rows().pop(), row = last.cloneNode(true), suffix = `-${rows().length}`;
-    for (const field of $$('input', row)) field.previousElementSibling.htmlFor = field.id += suffix;
-    last.before(row);
+const annotationRows = () => $$('.row2:has([name=an])');
+
+/** Adds the fields of one more annotation, and returns their row. */
+function addAnnotation() {
+  const rows = annotationRows(), row = rows.at(-1).cloneNode(true);
+  for (const field of $$('input', row)) {
+    field.value = '';
+    field.previousElementSibling.htmlFor = field.id = `${field.name}-${rows.length}`;
   }
-  rows().forEach((row, index) => {
-    $('[name=an]', row).value = draft.getAll('an')[index] ?? '';
+  rows.at(-1).after(row);
+  return row;
+}
+
+function restoreAnnotations(draft) {
+  const [names, values] = ['an', 'av'].map(name => draft.getAll(name));
+  while (annotationRows().length < values.length) addAnnotation();
+  annotationRows().forEach((row, index) => {
+    $('[name=an]', row).value = names[index] ?? '';
     $('[name=av]', row).value = values[index] ?? '';
   });
-  if (values.some(Boolean)) rows()[0].closest('details').open = true;
+  if ([...names, ...values].some(Boolean)) annotationRows()[0].closest('details').open = true;
 }
 
 /** Loads the editor anew if the page that Back has led to does not fit its draft. Returns whether it does so. */
 function reopenForDraft(form) {
   if (!history.state?.draft || $('#errors')) return false;
   const draft = new URLSearchParams(history.state.draft), url = new URL(location.href), { tz, version } = form.elements;
-  const isReplaced = history.state.isSent && draft.get('version') && !version.value;
+  const isReplaced = isDraftSaved() && draft.get('version') && !version.value;
   if (isReplaced && !url.searchParams.has('saved')) {
     // The server leads on to the silence that the edit has made, if there is one.
     url.searchParams.set('saved', '1');
@@ -134,11 +154,11 @@ function restoreDraft(form) {
   if (!history.state?.matchers || $('#errors')) return false;
   const draft = new URLSearchParams(history.state.draft), version = form.elements.version.value;
   // After Back from a saved edit, the page shows that edit, and the old version would make it a conflict with itself.
-  if (history.state.isSent && version && version !== draft.get('version')) return false;
+  if (isDraftSaved() && version && version !== draft.get('version')) return false;
 
   putMatchers(parse(history.state.matchers));
   restoreLines(draft);
-  restoreAnnotations(form, draft);
+  restoreAnnotations(draft);
   for (const box of $$('[name=d], [name=repeat], [name=sure], [name=me]', form)) box.checked = draft.get(box.name) === box.value;
   for (const field of ['back', 'version', 'comment', 'author', 'for', 'sa', 'ea'].map(name => form.elements[name])) {
     if (field && draft.has(field.name)) field.value = draft.get(field.name);

@@ -89,7 +89,7 @@ function keepPreviewCurrent(form) {
 
 function showLine(line) {
   const [name, operator, value] = lineFields(line).map(field => field.value);
-  $('.lb .l', line).textContent = name + operator + (value === value.trim() ? value : `"${value}"`);
+  $('.lb .l', line).textContent = !name && !value ? 'new line' : name + operator + (value && value === value.trim() ? value : `"${value}"`);
 }
 
 // Editing a matcher line ticks it, and editing the end selects the duration "exact".
@@ -235,6 +235,7 @@ function setUpEditor(form) {
   keepPreviewCurrent(form);
   suggestLabels(form);
   form.addEventListener('click', ({ target }) => {
+    if (target.matches('[data-add-annotation]')) $('[name=an]', addAnnotation()).focus();
     if (!target.matches('[data-addrow]')) return;
     $('[name=n]', addMatcherLine()).focus();
     for (const type of ['input', 'change']) form.dispatchEvent(new Event(type));

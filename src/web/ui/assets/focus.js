@@ -1,6 +1,6 @@
 
 // ---- The keyboard's place in a list: it moves by rows, stays in sight, and is found again on the next page. ----
-/* global $, $$, ROW, TICK_BOX, alertList, bar, isRendered, lineOf, q */
+/* global $, $$, ROW, TICK_BOX, alertList, bar, boxOf, isRendered, lineOf, q, tabStore */
 /* exported stepFocus */
 const FILTERED = 'carillon-filtered';
 
@@ -19,6 +19,20 @@ function stepFocus(steps) {
   const index = stops.includes(focused) ? stops.indexOf(focused) : stops.findIndex(stop => row?.contains(stop));
   focusInSight(stops[Math.max(0, Math.min(stops.length - 1, index + steps))]);
 }
+
+/** Moves the button for news to the other edge of the screen while it would cover the focus. */
+function uncoverFocus() {
+  const news = $('.news:not([hidden])'), focused = document.activeElement;
+  // A press on the button gives the focus to it, or in WebKit to `main`. It must not move before the release.
+  if (!news || news.contains(focused) || focused.matches('main')) return;
+
+  news.classList.remove('away');
+  if (focused === document.body) return;
+  const [button, focus] = [$('.pill', news), focused].map(boxOf);
+  const covers = button.left < focus.right && focus.left < button.right && button.top < focus.bottom && focus.top < button.bottom;
+  news.classList.toggle('away', covers);
+}
+for (const type of ['focusin', 'scroll']) addEventListener(type, uncoverFocus);
 
 // The first tick brings up the bar of the selection, perhaps over the row.
 document.addEventListener('change', ({ target }) => {
@@ -39,12 +53,12 @@ function notedLine() {
 }
 
 bar?.addEventListener('submit', () => {
-  if (document.activeElement === q) sessionStorage.setItem(FILTERED, '1');
+  if (document.activeElement === q) tabStore.set(FILTERED, '1');
 });
 alertList?.addEventListener('click', noteRow);
 addEventListener('pageshow', () => {
-  const wasFiltered = sessionStorage.getItem(FILTERED);
-  sessionStorage.removeItem(FILTERED);
+  const wasFiltered = tabStore.get(FILTERED);
+  tabStore.set(FILTERED, '');
   if (document.activeElement !== document.body) return;
   (wasFiltered ? focusStops()[0] ?? q : notedLine())?.focus({ preventScroll: true });
 });

@@ -100,9 +100,12 @@ function putRow(row, next) {
 function putGroup(group, next) {
   for (const row of $$('.a', group)) putRow(row, next && $(`[data-a="${row.dataset.a}"]`, next));
   if (!putState(group, next)) return;
-  dropNewLabels($('summary', group), $('summary', next));
   for (const part of ['summary', '.g-acts', '.more']) putContent($(part, group), $(part, next));
 }
+
+/** The folds that have been open. An update opens none of them again, because the user has closed it. */
+const openedFolds = new WeakSet();
+alertList?.addEventListener('toggle', ({ target }) => openedFolds.add(target), true);
 
 /**
  * Updates the headings above the groups and rows that were suppressed when the list was loaded. Returns how many of
@@ -119,7 +122,7 @@ function showUnsuppressed() {
     const fold = label.closest('details'), rows = $$(FIRING, fold).length;
     const still = $$('.a:not([data-gone])', fold).length - rows;
     label.textContent = `${still} suppressed` + (rows ? `, ${rows} no longer` : '');
-    if (rows) fold.open = true;
+    if (rows && !openedFolds.has(fold)) fold.open = true;
     total += rows;
   }
   return total;
@@ -175,11 +178,13 @@ function announce(update) {
   // The alerts of a new group are not counted, so they cannot be told from those on other pages.
   const here = unseen.length + sum('added') + again.length;
   const elsewhere = allPages && (isFlat || !unseen.length) ? Math.max(0, allPages.added - here) : 0;
+  const begun = unseen.filter(item => 'new' in item.dataset), moved = unseen.length - begun.length;
   const texts = [
-    !isFlat && added(unseen.length, 'group'),
-    added((isFlat ? unseen.length : sum('added')) + elsewhere, 'alert'),
+    !isFlat && added(begun.length, 'group'),
+    added((isFlat ? begun.length : sum('added')) + elsewhere, 'alert'),
+    counted(moved, `more ${isFlat ? 'alert' : 'group'}${moved > 1 ? 's' : ''}`),
     counted(again.length, 'fired again'),
-    counted(notingChanges(showUnsuppressed), 'no longer suppressed'),
+    counted(showUnsuppressed(), 'no longer suppressed'),
     counted(sum('left'), 'gone'),
   ];
 
@@ -187,7 +192,7 @@ function announce(update) {
   const [critical] = [...now.children].flatMap((level, index) => addedAlerts(before.children[index], level));
   const newest = changes.find(change => change.newest)?.newest ?? (elsewhere ? allPages.newest : null);
   const changed = again[0] ?? $(`#suppressed + .gs > ${FIRING}, .folded:has([data-suppressed]) ${FIRING}`);
-  newsButton.value = critical?.value ?? unseen[0]?.textContent ?? newest ?? (changed && alertOf(changed, update)) ?? '';
+  newsButton.value = critical?.value ?? (begun[0] ?? unseen[0])?.textContent ?? newest ?? (changed && alertOf(changed, update)) ?? '';
   showNews(newCriticalText(before, now), texts.filter(Boolean).join(', '));
 }
 
@@ -211,7 +216,7 @@ async function renewCalmList() {
   const page = await currentPage(), hadRows = hasRows(document);
   const staysSuppressed = hadRows && hasRows(page) && isCalm(page);
   const part = staysSuppressed ? '#notes' : '#results';
-  if ($(part).textContent !== $(part, page).textContent) notingChanges(() => putContent($(part), $(part, page)));
+  if ($(part).textContent !== $(part, page).textContent) steadily(() => putContent($(part), $(part, page)));
   $$('[data-copy][hidden]').forEach(setUpCopy);
   $('#notes').toggleAttribute('data-calm', !!$('#notes[data-calm]', page));
   if (staysSuppressed) return false;
@@ -276,13 +281,17 @@ function showWallNews(update) {
   showNews(wallNews.length ? newCriticalText(wallNews[0].before, now) : '');
 }
 
-/** Updates all that surrounds the rows. Returns whether that has replaced the rows too. */
-async function putSurroundings(update) {
-  const parts = [...HEADER_PARTS, '#failing', '#sum', '#facets', '#size', '#more-suppressed'];
-  const put = () => parts.forEach(part => putContent($(part), $(part, update)));
-  notingChanges(isWall ? put : () => holdingStill(put));
+/** Updates all that surrounds the rows. */
+function putSurroundings(update) {
+  for (const part of [...HEADER_PARTS, '#failing', '#sum', '#facets', '#size', '#more-suppressed']) putContent($(part), $(part, update));
   document.title = document.title.replace(/^.*? ·/, $$('#sum h1, #sum .scope').map(part => part.textContent).join('') + ' ·');
-  if (!isWall) return (isCalm(document) || !!$('[data-had-no-alert]', update)) && renewCalmList();
+}
+
+/** Reloads a wall screen, or a list on which nothing fires. Returns whether that has replaced the rows. */
+async function renewList(update) {
+  if (!isWall && !isCalm(document) && !$('[data-had-no-alert]', update)) return false;
+  steadily(() => putSurroundings(update));
+  if (!isWall) return renewCalmList();
 
   showWallNews(update);
   putContent($('#results'), $('#results', await currentPage()));
@@ -320,14 +329,17 @@ async function updateList() {
     if (!update) continue;
     await pressEnded;
     expectPart(update, '[data-version] > table');
-    if (!index && await putSurroundings(surroundings = update)) {
+    if (!index && await renewList(surroundings = update)) {
       versions = [];
       return;
     }
 
-    notingChanges(() => holdingStill(() => putItems(update)));
+    steadily(() => {
+      if (!index) putSurroundings(update);
+      putItems(update);
+      announce(surroundings);
+    });
     versions[index] = $('[data-version]', update).dataset.version;
-    announce(surroundings);
   }
 }
 
@@ -361,6 +373,7 @@ function ageingPage() {
     if (!notice) return;
     notice.hidden &&= !hasChanged && Date.now() - loadedAt < OLD_MS;
     $('[data-age]', notice).textContent = ageText(loadedAt);
+    uncoverFocus();
   };
   notice?.addEventListener('click', () => location.reload());
   setInterval(showAge, 1000);
@@ -379,7 +392,7 @@ function followServer(requestUpdate) {
     freshAt = Date.now();
     failure = null;
     dispatchEvent(new Event('answered'));
-    if (!lost.hidden) notingChanges(() => { lost.hidden = true; });
+    if (!lost.hidden) steadily(() => { lost.hidden = true; });
     $('[data-live-at]')?.replaceChildren('live, ' + new Date().toLocaleTimeString([], { hourCycle: 'h23' }));
   }
 
@@ -388,7 +401,7 @@ function followServer(requestUpdate) {
     const isStuck = failure || (isRunning && Date.now() - askedAt > 3000);
     if (!failure?.isSignedOut && !(isStuck && Date.now() - freshAt > STALE_MS)) return;
     if (lost.hidden && isWall) soundAlarm('The wall screen is out of date');
-    if (lost.hidden) notingChanges(() => { lost.hidden = false; });
+    if (lost.hidden) steadily(() => { lost.hidden = false; });
     $('[data-age]', lost).textContent = ageText(freshAt);
     $('[data-signed-out]', lost).hidden = !failure?.isSignedOut;
     $('[data-no-answer]', lost).hidden = !!failure?.isSignedOut;
@@ -403,6 +416,7 @@ function followServer(requestUpdate) {
     try {
       await requestUpdate();
       showFresh();
+      dropEndedTicks();
     } catch (error) {
       failure = error;
     }
@@ -429,7 +443,7 @@ function followServer(requestUpdate) {
     if (!isRunning && Date.now() - askedAt > (isQuiet ? 3000 : 30000)) refresh();
     showIfStale();
   }, 1000);
-  setInterval(showAges, 5000);
+  setInterval(steadily, 5000, showAges);
   addEventListener('rowsloaded', refresh);
   addEventListener('visibilitychange', listen);
   addEventListener('pagehide', () => { stream?.close(); stream = null; });

@@ -9,7 +9,20 @@ const $ = (s, el = document) => el.querySelector(s), $$ = (s, el = document) => 
 const make = (tag, props = {}, ...kids) => { const el = Object.assign(document.createElement(tag), props); el.append(...kids); return el; };
 const root = document.body.dataset.root || './';
 const at = path => new URL(root + path, location.href);
-const store = { get: k => { try { return localStorage.getItem(k); } catch { return null; } }, set: (k, v) => { try { localStorage.setItem(k, v); } catch { /* private mode */ } } };
+/** Wraps a storage of the browser. One that blocks site data throws at its mere name, and values then last for this page. */
+function storage(name) {
+  const unsaved = new Map();
+  return {
+    get(key) {
+      try { return unsaved.get(key) ?? window[name].getItem(key); } catch { return null; }
+    },
+    set(key, value) {
+      unsaved.delete(key);
+      try { window[name].setItem(key, value); } catch { unsaved.set(key, value); }
+    },
+  };
+}
+const store = storage('localStorage'), tabStore = storage('sessionStorage');
 const say = text => { const el = $('#say'); if (el) el.textContent = text; };
 const parse = html => new DOMParser().parseFromString(html, 'text/html').body;
 async function fragment(address) {
@@ -27,6 +40,7 @@ async function fragment(address) {
 function fromOldHash(hash) {
   const m = /^#\/?(alerts|silences|status|settings)?(\/new|\/[\w-]+(?:\/edit)?)?\/?(?:\?(.*))?$/.exec(hash);
   if (!m) return hash.startsWith('#/') ? 'alerts' : null;
+  // As in Alertmanager, "+" is a space.
   const old = new URLSearchParams(m[3] || ''), now = new URLSearchParams(), page = m[1] || 'alerts', rest = page === 'silences' ? m[2] || '' : '';
   const whole = (old.get('filter') || '').trim(), matcher = /(?:"(?:[^"\\]|\\.)*"|[^\s{}!=~,"']+)\s*(?:=~|!~|!=|=)\s*"(?:[^"\\]|\\.)*"/g;
   // A filter that is not just a list of matchers goes to the server in one piece, which parses it or reports the error.
@@ -159,10 +173,12 @@ async function loadRows(group) {
   const slow = setTimeout(() => { note.textContent = ' loading'; }, 400);
   try {
     const loaded = $('details', await fragment(group.dataset.fragment));
-    placeholder.replaceWith(...$$(':scope > :not(summary)', loaded));
+    steadily(() => {
+      placeholder.replaceWith(...$$(':scope > :not(summary)', loaded));
+      applyFold(group);
+    });
     group.dataset.content = loaded.dataset.content;
     delete group.dataset.fragment;
-    applyFold(group);
     dispatchEvent(new Event('rowsloaded'));
     drawTicks();
   } catch (error) {

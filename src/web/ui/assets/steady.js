@@ -1,41 +1,77 @@
 
-// ---- Keeps the list from moving when an update shortens a text. ----
-/* global $, $$ */
-/* exported holdingStill, dropNewLabels */
-/** The parts whose texts come and go with other alerts. A group of one is replaced with its head. */
-const HELD = '#sum, #facets, .g.one, .g:not(.one) > details > summary';
+// ---- The list stands still. Around each update, one row keeps its place on the screen: the anchor. ----
+/* global $, $$, ROW, TICK_BOX, alertList, focusInSight, isRendered, notingChanges, uncoverFocus */
+/* exported steadily */
+const ANCHORS = 'li.a, .g, tr[data-a], .folded', BANNERS = '#standing, #lost, #failing', COUNTS = '#sum, #facets';
+/** How much of an element has to be on the screen for it to count as visible. */
+const VISIBLE_PX = 8;
 
-/** Runs `change`, after which no part is lower than before. If the counts above the list grow, they grow upwards. */
-function holdingStill(change) {
-  const heightOf = part => part.getBoundingClientRect().height;
-  const countsHeight = () => $$('#sum, .list-head').reduce((sum, part) => sum + heightOf(part), 0);
-  const heights = $$(HELD).map(part => [part, heightOf(part)]), counts = countsHeight();
-  change();
+const boxOf = el => el.getBoundingClientRect();
 
-  const shrunk = heights.filter(([part, height]) => heightOf(part) < height);
-  for (const [part, height] of shrunk) part.style.minHeight = `${height}px`;
-
-  // On a scrolled page, most browsers do this themselves.
-  const isAnchored = scrollY > 0 && CSS.supports('overflow-anchor', 'auto'), growth = countsHeight() - counts;
-  if (growth > 0 && !isAnchored) scrollBy(0, growth);
+/** Returns the part of the screen between the bars that stick to its edges. */
+function openArea() {
+  const below = $$('.tabs, .selbar:not([hidden])').filter(el => getComputedStyle(el).position !== 'static');
+  return {
+    top: Math.max(0, ...$$('.bar, .fb, #lost').map(el => boxOf(el).bottom)),
+    bottom: Math.min(innerHeight, ...below.map(el => boxOf(el).top)),
+  };
 }
 
-/** Removes the labels from the head `next` that `old` lacks. The fewer alerts are left, the more labels they share. */
-function dropNewLabels(old, next) {
-  const shown = $$('.t > *', old).map(label => label.textContent), labels = $('.t', next);
-  labels.replaceChildren(...[...labels.children].filter(label => shown.includes(label.textContent)).flatMap(label => [label, ' ']));
+const isWithin = (area, el) => isRendered(el) && boxOf(el).bottom > area.top + VISIBLE_PX && boxOf(el).top < area.bottom - VISIBLE_PX;
+
+/** Returns the focused row if it is visible, else the one under the pointer, else a ticked or the first visible one. */
+function chooseAnchor() {
+  const area = openArea();
+  // A head that sticks to the top stays there anyway, while its rows could move beneath it.
+  const isUsable = row => row && isWithin(area, row) && (!row.matches('.g:not(.one), .folded') || isHeadInPlace(row));
+  const isHeadInPlace = row => isWithin(area, $('summary', row)) && boxOf($('summary', row)).top - boxOf(row).top < VISIBLE_PX;
+
+  const ticked = $$(TICK_BOX).filter(box => box.checked);
+  const marked = [document.activeElement, $$('#alert-list :hover').at(-1), ...ticked].map(el => el?.closest(ANCHORS));
+  const isWhole = row => boxOf(row).top >= area.top && isUsable(row);
+  return marked.find(isUsable) ?? $$(ROW).find(isWhole) ?? $$(ROW).find(isUsable);
 }
 
-const releaseHeight = part => part?.style.removeProperty('min-height');
+/** Runs `change`, after which the counts above the list are no lower. At the top, scrolling cannot make up for that. */
+function holdingCounts(change) {
+  const heights = $$(COUNTS).map(part => [part, boxOf(part).height]);
+  const result = change();
+  for (const [part, height] of heights) if (boxOf(part).height < height) part.style.minHeight = `${height}px`;
+  return result;
+}
+
+/** Runs `change`, and scrolls so that the anchor is where it was. A focus that was in sight stays so. */
+function keepingAnchor(anchor, change) {
+  const bannersHeight = () => $$(BANNERS).reduce((sum, banner) => sum + boxOf(banner).height, 0);
+  const isFocusVisible = () => alertList.contains(document.activeElement) && isWithin(openArea(), document.activeElement);
+  const top = boxOf(anchor).top, banners = bannersHeight(), wasFocusVisible = isFocusVisible();
+  const isAtTop = boxOf($('main')).top >= 0;
+
+  // The browser would choose an anchor of its own.
+  document.documentElement.style.overflowAnchor = 'none';
+  const result = holdingCounts(change);
+
+  // At the top, a new banner pushes the list down, because it has to be seen.
+  const isPushed = isAtTop && bannersHeight() > banners + 1;
+  const shift = Math.round(boxOf(anchor).top - top);
+  if (shift && anchor.isConnected && !isPushed) scrollBy(0, shift);
+  document.documentElement.style.overflowAnchor = '';
+
+  if (wasFocusVisible && !isFocusVisible()) focusInSight(document.activeElement);
+  return result;
+}
+
+/** Runs `change`, which the user has not asked for, so that it disturbs them least. Returns its result. */
+function steadily(change) {
+  const anchor = alertList && chooseAnchor();
+  const result = notingChanges(anchor ? () => keepingAnchor(anchor, change) : change);
+  uncoverFocus();
+  return result;
+}
 
 // A phone also reports a new size when its address bar hides.
 let heldWidth = innerWidth;
 addEventListener('resize', () => {
-  if (innerWidth !== heldWidth) $$(HELD).forEach(releaseHeight);
+  if (innerWidth !== heldWidth) for (const part of $$(COUNTS)) part.style.minHeight = '';
   heldWidth = innerWidth;
-});
-// Not on `toggle`, which an update causes too.
-document.addEventListener('click', ({ target }) => {
-  if (target.closest('[data-fold]')) $$('.g.one').forEach(releaseHeight);
-  else releaseHeight(target.closest('summary')?.closest(HELD));
 });

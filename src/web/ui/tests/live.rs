@@ -248,3 +248,26 @@ async fn alerts_that_move_up_from_the_next_page_are_not_reported_as_new() {
         assert_eq!(listed(&fragment).iter().filter(|id| !shown.contains(id)).count(), 1, "{fragment}");
     }
 }
+
+#[tokio::test]
+async fn only_a_group_that_has_begun_to_fire_is_new() {
+    let browser = Browser::new();
+    let names: Vec<String> = (0..70).map(|n| format!("B{n:02}")).collect();
+    let labels: Vec<_> = names.iter().map(|name| [("alertname", name.as_str())]).collect();
+    browser.post_labels(&labels.iter().map(|labels| &labels[..]).collect::<Vec<_>>()).await;
+    tokio::time::sleep(std::time::Duration::from_millis(2)).await;
+    let all = browser.page("/alerts?sort=name").await;
+    let silenced = browser.page("/alerts?sort=name&state=silenced").await;
+
+    let editor = browser.page("/silences/new?comment=c&filter=alertname%3D~%22B6%5B0-2%5D%22").await;
+    let (_, mut form) = fields(&editor, "id=\"ed\"");
+    set(&mut form, "author", "mira");
+    assert_eq!(browser.post("/silences/new", &form).await.status, 303);
+    browser.post_labels(&[&[("alertname", "A")]]).await;
+
+    for (page, unseen, new) in [(all, 1, 1), (silenced, 3, 0)] {
+        let update = browser.page(&live(&page, &page)).await;
+        assert_eq!(listed(&update).iter().filter(|id| !page.contains(*id)).count(), unseen);
+        assert_eq!(update.matches(" data-new>").count(), new);
+    }
+}
