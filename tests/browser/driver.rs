@@ -560,6 +560,33 @@ impl Window<'_> {
         self.run(script, &[]).as_i64().unwrap()
     }
 
+    /// The short words, times and labels that are broken over two lines. A word may break after a hyphen or a slash.
+    /// The tables of Report and Timeline are left out.
+    pub fn broken_words(&self) -> Vec<String> {
+        let script = r#"const SHORT_MAX = 24, range = new Range(), broken = [];
+            const isSplit = () => (([first, ...rest]) => rest.some(box => box.top > first.bottom - 3))([...range.getClientRects()]);
+            const isShown = el => el.checkVisibility() && getComputedStyle(el).clipPath === 'none' && !el.closest('.sr, .tally');
+
+            const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+            for (let text; text = texts.nextNode();) {
+                // An escape cuts a long word into short texts.
+                if (!isShown(text.parentElement) || text.parentElement.matches('.esc, :has(> .esc)')) continue;
+                const isShort = word => word.length <= SHORT_MAX;
+                for (const word of [...text.data.matchAll(/[\p{L}\d_.:]+/gu)].filter(([word]) => isShort(word))) {
+                    const around = /\S*$/.exec(text.data.slice(0, word.index))[0] + /^\S*/.exec(text.data.slice(word.index))[0];
+                    range.setStart(text, word.index);
+                    range.setEnd(text, word.index + word[0].length);
+                    if (isShort(around) && isSplit()) broken.push(`${word[0]} in ${text.parentElement.closest('[class]')?.className}`);
+                }
+            }
+            for (const label of [...document.querySelectorAll('.l:has(> bdi)')].filter(isShown)) {
+                range.selectNodeContents(label);
+                if (label.textContent.length <= SHORT_MAX && isSplit()) broken.push(label.textContent);
+            }
+            return [...new Set(broken)]"#;
+        serde_json::from_value(self.run(script, &[])).unwrap()
+    }
+
     /// What the accessibility checker finds, in lines.
     pub fn violations(&self, checker: &str) -> Vec<String> {
         self.devtools("Runtime.evaluate", &json!({"expression": checker}));

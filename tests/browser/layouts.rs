@@ -60,6 +60,17 @@ fn check_readable(sample: &Sample) {
 
     window.set_size(900, 768);
     assert_eq!(checker().map(|checker| window.violations(checker)).unwrap_or_default(), [""; 0]);
+
+    // The reason of a silenced row takes space from its labels.
+    crate::sight::silence(&server, ".*", "[A-K].*", "a colleague", "the disks are being replaced until the evening");
+    for view in ["groups", "routes", "flat", "custom&group="] {
+        window.go(&format!("http://{}/alerts?view={view}", server.address));
+        eval(&window, "all('.folded').forEach(fold => fold.open = true)");
+        for width in [390, 1280] {
+            window.set_size(width, 768);
+            assert_eq!((window.broken_words(), window.overflow()), (vec![], 0), "{} {view} {width}", sample.name);
+        }
+    }
 }
 
 #[test]

@@ -63,9 +63,6 @@ impl User<'_> {
         );
         w.see_text(".chip", "instance!=\"host-0.ams1.example.net:9100\"");
         assert!(w.find(".flat a.l", "instance=host-0.").is_none());
-        if self.is_phone() {
-            return;
-        }
         // Two pages of the table.
         self.go("/alerts?view=flat");
         w.click_on(".flat .c-pick input");

@@ -310,16 +310,17 @@ fn one_of_very_many_receivers_is_found_by_typing() {
 
 #[test]
 fn every_page_is_accessible_and_fits_on_a_phone() {
-    check_every_page(PHONE, 320);
+    check_every_page(PHONE, 320, 390);
 }
 
 #[test]
 fn every_page_is_accessible_and_fits_on_a_desktop() {
-    check_every_page(DESKTOP, 768);
+    check_every_page(DESKTOP, 768, 1280);
 }
 
 /// No page has an accessibility violation in either colour scheme, or overflows on `device` or at the width `narrow`.
-fn check_every_page(device: Device, narrow: u32) {
+/// At the width `usual`, none breaks a short word.
+fn check_every_page(device: Device, narrow: u32, usual: u32) {
     let Some(driver) = Driver::shared() else { return };
     let checker = checker();
     let hook = Hook::start();
@@ -352,6 +353,8 @@ fn check_every_page(device: Device, narrow: u32) {
         window.set_colour_scheme("light");
         window.set_width(narrow);
         check("narrow", None);
+        window.set_width(usual);
+        check("usual", Some(window.broken_words()));
         window.set_width(device.width);
     }
     found.extend(window.console_errors().into_iter().filter(|line| !line.contains("/silences/none")));
