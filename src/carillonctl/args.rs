@@ -310,19 +310,22 @@ pub enum ConfigCommand {
     Routes(RoutesArgs),
     /// Print one configuration from a main file and a file for each team.
     ///
-    /// A team's file may have one route, receivers, inhibit_rules, time_intervals and templates. It is refused if it
-    /// can take, mute or rewrite another team's notifications. Variables and relative paths stay as written. Check the
-    /// result with check-config.
+    /// A team's file may have one route, receivers, inhibit_rules, time_intervals and templates. Its route must require
+    /// team="VALUE", or get its matchers from a route of MAIN that names the file with include. It can take and mute
+    /// only those alerts. Variables and relative paths stay as written. Check the result with check-config.
     #[allow(clippy::doc_markdown, reason = "a help text")]
     Join(JoinArgs),
 }
 
 #[derive(Debug, Args)]
 pub struct JoinArgs {
+    /// Write to this file instead of printing, if all checks pass. The file keeps its mode and owner.
+    #[arg(long, value_name = "FILE")]
+    pub write: Option<PathBuf>,
     /// The file with the root route, and with all that belongs to no team.
     #[arg(value_name = "MAIN", required = true, value_parser = existing_file)]
     pub main: Option<PathBuf>,
-    /// The teams' files. Their routes follow those of MAIN, in this order.
+    /// The teams' files. Those that no include names go to include: "*", or else last, in this order.
     #[arg(value_name = "TEAM", value_parser = existing_file)]
     pub teams: Vec<PathBuf>,
 }

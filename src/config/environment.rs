@@ -62,16 +62,6 @@ pub fn has_variable(value: &str) -> bool {
     value.contains('$') && (VARIABLE.is_match(value) || has_shell_variable(value))
 }
 
-/// Escapes the variables that [`has_variable`] finds in a regular `expression`, so that each matches its own text.
-#[must_use]
-pub fn escape_variables(expression: &str) -> String {
-    #[allow(clippy::expect_used, reason = "a constant")]
-    static ANY_VARIABLE: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\$\([A-Za-z0-9_]+\)|\$\{[A-Z][A-Z0-9_]*\}|^\$[A-Z][A-Z0-9_]*$").expect("valid"));
-
-    ANY_VARIABLE.replace_all(expression, |found: &Captures<'_>| regex::escape(&found[0])).into_owned()
-}
-
 fn has_shell_variable(value: &str) -> bool {
     has_name_between(value, "${", '}') || value.strip_prefix('$').is_some_and(is_capital_name)
 }

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::Path,
     process::{Command, Stdio},
 };
@@ -162,4 +163,71 @@ fn a_configuration_that_is_split_and_joined_again_has_not_changed() {
             assert_eq!(summary("joined.yml"), summary("whole.yml"), "seed {seed}");
         }
     }
+}
+
+/// Runs `join --write` in `dir` after the shell's commands `before`, and returns its errors if it fails.
+fn write(dir: &Path, before: &str, arguments: &str) -> Result<(), String> {
+    let script = format!("{before} exec \"$0\" config join --write={arguments}");
+    let mut shell = Command::new("sh");
+    let output = shell.args(["-c", &script, env!("CARGO_BIN_EXE_carillonctl")]).current_dir(dir).output().unwrap();
+
+    assert_eq!(output.stdout, b"");
+    if output.status.success() { Ok(()) } else { Err(String::from_utf8(output.stderr).unwrap()) }
+}
+
+/// Returns a directory with a `main` file, a `good` team's file of over 4 KiB, and a `bad` one.
+fn parts() -> tempfile::TempDir {
+    let home = tempfile::tempdir().unwrap();
+    let good = format!("route: {{matchers: [team=db], labels: {{text: {}}}}}", "x".repeat(5000));
+    for (name, text) in
+        [("main", "route: {receiver: a}\nreceivers: [{name: a}]"), ("good", &good), ("bad", "route: {}")]
+    {
+        fs::write(home.path().join(name), text).unwrap();
+    }
+    home
+}
+
+#[test]
+fn a_written_file_keeps_its_inode_and_mode() {
+    let home = parts();
+    let (dir, target) = (home.path(), home.path().join("out"));
+    write(dir, "", "out main").unwrap();
+    fs::set_permissions(&target, fs::Permissions::from_mode(0o640)).unwrap();
+    let before = fs::metadata(&target).unwrap();
+
+    for files in [&["main", "good"][..], &["main"]] {
+        write(dir, "umask 077;", &format!("out {}", files.join(" "))).unwrap();
+
+        let after = fs::metadata(&target).unwrap();
+        assert_eq!((after.ino(), after.mode()), (before.ino(), before.mode()));
+        let ctl = Path::new(env!("CARGO_BIN_EXE_carillonctl"));
+        assert_eq!(
+            fs::read_to_string(&target).unwrap(),
+            output_of(ctl, dir, &[&["config", "join"], files].concat(), 0)
+        );
+    }
+}
+
+#[test]
+fn a_refusal_or_a_failed_write_leaves_the_file_as_it_was() {
+    let home = parts();
+    let dir = home.path();
+    let content = |name: &str| fs::read_to_string(dir.join(name)).ok();
+
+    for old in [None, Some("short".to_owned()), Some("long\n".repeat(2000))] {
+        if let Some(old) = &old {
+            fs::write(dir.join("out"), old).unwrap();
+        }
+
+        assert!(write(dir, "", "out main good bad").unwrap_err().contains("does not require team"));
+        assert_eq!(content("out"), old);
+        let error = write(dir, "ulimit -f 2;", "out main good").unwrap_err();
+        assert!(error.contains("cannot write out: ") && error.contains("Nothing has changed"), "{error}");
+        assert_eq!(content("out"), old);
+    }
+
+    let main = content("main");
+    assert!(write(dir, "", "./main main good").unwrap_err().contains("one of the files that are joined"));
+    assert!(write(dir, "", ". main good").unwrap_err().contains("not a regular file"));
+    assert_eq!(content("main"), main);
 }

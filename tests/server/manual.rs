@@ -365,24 +365,23 @@ fn the_mail_of_the_fallback_is_short_plain_text() {
 #[test]
 fn the_files_of_teams_are_joined() {
     let home = tempfile::tempdir().unwrap();
-    let (dir, team) = (home.path(), yaml_with(TESTING, "teams/web.yml"));
+    let (dir, example) = (home.path(), yaml_with(TESTING, "teams/web.yml"));
+    let (main, web) = example.split_once("# teams/web.yml").unwrap();
     fs::create_dir(dir.join("teams")).unwrap();
-    fs::write(dir.join("main.yml"), read("config/routing.yml")).unwrap();
-    fs::write(dir.join("teams/shop.yml"), team.replace("web", "shop")).unwrap();
-    fs::write(dir.join("teams/web.yml"), team).unwrap();
+    fs::write(dir.join("main.yml"), main).unwrap();
+    fs::write(dir.join("teams/web.yml"), web).unwrap();
+    fs::write(dir.join("teams/ads.yml"), web.replace("matchers: [team=\"web\"]", "").replace("web", "ads")).unwrap();
 
     run(dir, &block_with(TESTING, "config join"));
     run(dir, "carillonctl check-config --strict alertmanager.yml");
-    for team in ["database", "shop", "web"] {
-        let query =
-            format!("carillonctl config routes test --config.file=alertmanager.yml severity=critical team={team}");
-        assert_eq!(run(dir, &query).trim(), format!("on-call,{team}"));
+    for (labels, receiver) in [("team=web", "web"), ("namespace=ads-ml", "ads"), ("team=db", "platform-pager")] {
+        let query = format!("carillonctl config routes test --config.file=alertmanager.yml severity=critical {labels}");
+        assert_eq!(run(dir, &query).trim(), receiver);
     }
 
     let joined = fs::read(dir.join("alertmanager.yml")).unwrap();
-    fs::write(dir.join("teams/ads.yml"), "route: {matchers: [severity=critical]}").unwrap();
-    let script = block_with(TESTING, "config join") + "\necho the script goes on";
-    assert!(!shell(dir, &script).output().unwrap().status.success());
+    fs::write(dir.join("teams/db.yml"), "route: {matchers: [severity=critical]}").unwrap();
+    assert!(!shell(dir, &block_with(TESTING, "config join")).output().unwrap().status.success());
     assert_eq!(fs::read(dir.join("alertmanager.yml")).unwrap(), joined);
 }
 

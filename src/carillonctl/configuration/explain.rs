@@ -10,6 +10,8 @@ use crate::{
     go::yaml::{Fault, FaultKind},
 };
 
+const JOIN_FIRST: &str = "the server does not read include: join this file first with carillonctl config join";
+
 /// Returns one note for each fault in `error`, sorted by line. `places` lists the file's keys with their lines.
 pub fn explain(error: &ConfigError, places: &[Place]) -> Vec<Note> {
     let ConfigError::Invalid { faults, .. } = error else { return Vec::new() };
@@ -24,7 +26,10 @@ fn note(fault: &Fault, places: &[Place]) -> Note {
     let mut line = fault.line.or_else(|| line_of(places, &path));
 
     if !fault.allowed_keys.is_empty() {
-        let allowed = of_keys(path.rsplit('.').next().unwrap_or_default(), &fault.allowed_keys);
+        let allowed = match path.rsplit('.').next().unwrap_or_default() {
+            "include" if path.starts_with("route.routes[") => JOIN_FIRST.to_owned(),
+            key => of_keys(key, &fault.allowed_keys),
+        };
         return Note { kind: None, line, path, what, allowed };
     }
 

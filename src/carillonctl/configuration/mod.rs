@@ -14,7 +14,6 @@ pub(super) mod own_functions;
 pub(super) mod pagers;
 mod payload_quotes;
 pub(super) mod routes;
-pub(super) mod search;
 pub(super) mod template;
 pub(super) mod template_check;
 mod unusable;

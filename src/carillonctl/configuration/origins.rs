@@ -85,6 +85,7 @@ mod tests {
             "route: {matchers: [team=pay], receiver: absent}",
             "route: {matchers: [team=pay], routes: [{group_wait: soon}]}",
             "route: {matchers: [team=pay, 'a=b c']}",
+            "route: {matchers: [team=pay]}\ninhibit_rules: [{source_matchers: [a=1, a=2], target_matchers: [b=1]}]",
             "time_intervals: [{name: t, time_intervals: [{weekdays: [noday]}]}]",
             "templates: [absent/*.tmpl]",
         ] {

@@ -56,7 +56,10 @@ pub const ALL: &[Example] = &[
         "Fail unless a file sends it to the pager alone",
         "config routes test --config.file=alertmanager.yml --verify.receivers=pager team=db",
     ),
-    ("Print one configuration from the files of two teams", "config join main.yml db.yml web.yml"),
+    (
+        "Write one configuration from the files of two teams",
+        "config join --write=alertmanager.yml main.yml db.yml web.yml",
+    ),
     (
         "Expand a template with the built-in example data",
         r#"template render --template.glob='*.tmpl' --template.text='{{ template "title" . }}'"#,

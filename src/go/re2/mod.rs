@@ -7,7 +7,6 @@
 //! A common simple pattern, such as `a|b` or `web-.*`, is a *shape*, and is matched without compiling it ([`shape`]).
 //! Any other pattern is a *program*, which is compiled to an NFA for the crate's engines ([`program`]).
 
-mod affixes;
 mod ast;
 mod budget;
 mod distinct;
@@ -22,12 +21,7 @@ use std::sync::Arc;
 
 use regex::{Regex, RegexBuilder};
 
-pub use self::{
-    affixes::{Affix, Side, affixes},
-    budget::PatternBudget,
-    distinct::distinguishing,
-    example::examples,
-};
+pub use self::{budget::PatternBudget, distinct::distinguishing, example::examples};
 use self::{program::Program, shape::Shape};
 use crate::base::blocking;
 

@@ -177,6 +177,14 @@ impl<'t> Copier<'t> {
     }
 }
 
+/// Returns `text` as a scalar in quotes, on one line.
+#[must_use]
+pub fn quoted(text: &str) -> String {
+    let mut out = String::new();
+    write_scalar(&mut out, text, Tag::None, ScalarKind::SingleQuoted, 0);
+    out
+}
+
 /// Writes a scalar in its own `style`, or in double quotes if it has several lines outside a block, or a character that
 /// needs an escape. A plain scalar of that kind is never a number, a boolean or null, so the quotes change nothing.
 fn write_scalar(out: &mut String, text: &str, tag: Tag, style: ScalarKind, indent: usize) {

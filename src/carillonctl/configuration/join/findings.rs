@@ -2,13 +2,16 @@
 
 use std::path::Path;
 
-use crate::carillonctl::configuration::note::Note;
+use crate::{
+    carillonctl::{configuration::note::Note, error::CtlError},
+    go::yaml::decode::Stop,
+};
 
 #[derive(Default)]
 pub struct Findings {
     /// Why the files are refused.
     pub errors: Vec<String>,
-    /// What could not be checked, or may be meant.
+    /// What could not be checked, and what joining has changed.
     pub notes: Vec<String>,
 }
 
@@ -23,6 +26,19 @@ pub struct At<'a> {
 impl Findings {
     pub fn refuse(&mut self, at: At<'_>, what: String, advice: String) {
         self.errors.push(at.text(what, advice));
+    }
+
+    /// Returns what was `decoded` at `at`, or refuses it.
+    pub fn accept<T>(&mut self, at: At<'_>, decoded: Result<T, Stop>) -> Option<T> {
+        let refuse =
+            |stop: Stop| self.refuse(At { line: stop.line.unwrap_or(at.line), ..at }, stop.reason, String::new());
+        decoded.map_err(refuse).ok()
+    }
+
+    /// # Errors
+    /// Something has been refused.
+    pub fn result(&self) -> Result<(), CtlError> {
+        if self.errors.is_empty() { Ok(()) } else { Err(CtlError::Text(self.errors.join("\n"))) }
     }
 
     pub fn note(&mut self, at: At<'_>, what: String, advice: &str) {

@@ -1,10 +1,15 @@
 //! Reads one of the files that are joined, as far as joining needs it: its routes, its lists, and the names that it
 //! defines. No other value is checked, because it may be a variable that is expanded later.
 
-use std::{collections::HashMap, path::Path};
+use std::{
+    collections::{HashMap, HashSet},
+    path::PathBuf,
+};
 
+use super::findings::At;
 use crate::{
     carillonctl::configuration::{explain::of_keys, note::Note},
+    config::{environment::has_variable, matching},
     go::yaml::{
         Kind, NodeId, Tree,
         decode::{Context, Decode as _, Decoder, Stop},
@@ -13,9 +18,12 @@ use crate::{
 
 pub const ROUTE: &str = "route";
 pub const ROUTES: &str = "routes";
+pub const RULES: &str = "inhibit_rules";
+pub const MATCHERS: &str = "matchers";
+pub const CONTINUE: &str = "continue";
+pub const INCLUDE: &str = "include";
 /// The keys that a team's file may have. All but the first are lists.
-pub const TEAM_KEYS: [&str; 6] =
-    [ROUTE, "receivers", "inhibit_rules", "time_intervals", "mute_time_intervals", "templates"];
+pub const TEAM_KEYS: [&str; 6] = [ROUTE, "receivers", RULES, "time_intervals", "mute_time_intervals", "templates"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Role {
@@ -24,8 +32,8 @@ pub enum Role {
 }
 
 /// A file that has been read without errors.
-pub struct File<'p> {
-    pub path: &'p Path,
+pub struct File {
+    pub path: PathBuf,
     pub tree: Tree,
     pub part: Part,
 }
@@ -61,10 +69,43 @@ struct Reader<'t, 'e> {
     errors: &'e mut Vec<Note>,
 }
 
-impl File<'_> {
+impl File {
     /// Returns the items that the file adds to the list `key`.
     pub fn items(&self, key: &str) -> &[NodeId] {
         self.part.lists.get(key).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    pub fn route(&self) -> Option<&Entry> {
+        self.part.entries.iter().find(|entry| entry.name == ROUTE)
+    }
+
+    pub fn at(&self, key: &'static str, id: NodeId) -> At<'_> {
+        At { file: &self.path, line: self.tree.line(id), key }
+    }
+
+    /// Returns the entries of the route `id`. Reading the file has refused a route for which that fails.
+    pub fn entries(&self, id: NodeId) -> Vec<Entry> {
+        entries(&self.tree, &mut Decoder::new(&self.tree, Context::default()), id).unwrap_or_default()
+    }
+
+    /// Returns the routes directly below the route `id`.
+    pub fn children(&self, id: NodeId) -> &[NodeId] {
+        children(&self.tree, &self.entries(id))
+    }
+
+    /// Whether the route `id` sets `key` to true. A variable counts as false.
+    pub fn flag(&self, id: NodeId, key: &str) -> Result<bool, Stop> {
+        match self.entries(id).iter().find(|entry| entry.name == key) {
+            Some(entry) if !key_text(&self.tree, entry.value).is_some_and(has_variable) => {
+                matching::decode(&self.tree, entry.value)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    pub fn is_map_or_null(&self, id: NodeId) -> bool {
+        let is_map = matches!(self.tree.kind(self.tree.behind_alias(id)), Kind::Map(_));
+        is_map || Decoder::new(&self.tree, Context::default()).is_null(id)
     }
 }
 
@@ -110,6 +151,7 @@ impl Reader<'_, '_> {
             self.refuse(route, "this must be one route", "several routes go into its routes".to_owned());
             return Ok(());
         };
+        self.refuse_misplaced_includes(route.value, role)?;
         if role == Role::Team {
             self.part.lists.insert(ROUTES, vec![route.value]);
             return Ok(());
@@ -117,10 +159,38 @@ impl Reader<'_, '_> {
 
         // Merge keys stay as they are. The joined `routes` come after them, and so replace any that they bring.
         self.part.root = own.iter().copied().filter(|(key, _)| key_text(tree, *key) != Some(ROUTES)).collect();
-        match self.entries(route.value)?.iter().find(|entry| entry.name == ROUTES) {
-            Some(children) => self.list(ROUTES, children),
-            None => Ok(()),
+        let entries = self.entries(route.value)?;
+        let Some(routes) = entries.iter().find(|entry| entry.name == ROUTES) else { return Ok(()) };
+
+        // But the server would refuse a place that one of them brings.
+        let is_merged = own.iter().all(|(key, _)| *key != routes.key);
+        let is_place = |id: &NodeId| self.entries(*id).is_ok_and(|all| all.iter().any(|entry| entry.name == INCLUDE));
+        if is_merged && children(tree, &entries).iter().any(is_place) {
+            let others = entries.iter().filter(|entry| entry.name != ROUTES);
+            self.part.root = others.map(|entry| (entry.key, entry.value)).collect();
         }
+        self.list(ROUTES, routes)
+    }
+
+    fn refuse_misplaced_includes(&mut self, top: NodeId, role: Role) -> Result<(), Stop> {
+        // Aliases can repeat a route beyond counting.
+        let mut seen = HashSet::new();
+        let mut open = vec![(top, false)];
+        while let Some((id, may_include)) = open.pop() {
+            let entries = self.entries(id)?;
+            if !may_include && let Some(include) = entries.iter().find(|entry| entry.name == INCLUDE) {
+                self.refuse(
+                    include,
+                    "only a route directly below the main file's root can have this key",
+                    String::new(),
+                );
+            }
+
+            let below = children(self.tree, &entries).iter().map(|child| self.tree.behind_alias(*child));
+            let below = below.map(|child| (child, role == Role::Main && id == top));
+            open.extend(below.filter(|child| seen.insert(*child)));
+        }
+        Ok(())
     }
 
     fn list(&mut self, key: &'static str, list: &Entry) -> Result<(), Stop> {
@@ -152,26 +222,39 @@ impl Reader<'_, '_> {
         Ok(())
     }
 
-    /// Returns the entries of the map `id` with those of its merge keys. As in the server, the last of a name wins.
     fn entries(&mut self, id: NodeId) -> Result<Vec<Entry>, Stop> {
-        let mut entries: Vec<Entry> = Vec::new();
-        let mut positions = HashMap::new();
-        for (key, value) in self.decoder.merged_entries(id)? {
-            let Some(name) = key_text(self.tree, key) else { continue };
-            let entry = Entry { name: name.to_owned(), key, value };
-
-            let position = *positions.entry(name).or_insert(entries.len());
-            match entries.get_mut(position) {
-                Some(earlier) => *earlier = entry,
-                None => entries.push(entry),
-            }
-        }
-        Ok(entries)
+        entries(self.tree, &mut self.decoder, id)
     }
 
     fn refuse(&mut self, entry: &Entry, what: &str, allowed: String) {
         let line = Some(self.tree.line(entry.key));
         self.errors.push(Note { kind: None, line, path: entry.name.clone(), what: what.to_owned(), allowed });
+    }
+}
+
+/// Returns the entries of the map `id` with those of its merge keys. As in the server, the last of a name wins.
+fn entries(tree: &Tree, decoder: &mut Decoder<'_>, id: NodeId) -> Result<Vec<Entry>, Stop> {
+    let mut entries: Vec<Entry> = Vec::new();
+    let mut positions = HashMap::new();
+    for (key, value) in decoder.merged_entries(id)? {
+        let Some(name) = key_text(tree, key) else { continue };
+        let entry = Entry { name: name.to_owned(), key, value };
+
+        let position = *positions.entry(name).or_insert(entries.len());
+        match entries.get_mut(position) {
+            Some(earlier) => *earlier = entry,
+            None => entries.push(entry),
+        }
+    }
+    Ok(entries)
+}
+
+/// Returns the routes directly below the route with these `entries`.
+fn children<'t>(tree: &'t Tree, entries: &[Entry]) -> &'t [NodeId] {
+    let routes = entries.iter().find(|entry| entry.name == ROUTES);
+    match routes.map(|routes| tree.kind(tree.behind_alias(routes.value))) {
+        Some(Kind::List(items)) => items,
+        _ => &[],
     }
 }
 

@@ -10,17 +10,16 @@ use std::{
     rc::Rc,
 };
 
-use super::{compare::Comparison, hours::intervals_of};
+use super::{
+    compare::Comparison,
+    expressions,
+    hours::intervals_of,
+    inhibitions::{GaveUp, Pair, Rule},
+    space::{AlertSet, AlertSpace, STEPS_MAX},
+};
 use crate::{
     alert::Labels,
-    carillonctl::{
-        configuration::search::{
-            expressions,
-            inhibitions::{GaveUp, Pair, Rule},
-            space::{AlertSet, AlertSpace, STEPS_MAX},
-        },
-        rehearsing::effects::notifies,
-    },
+    carillonctl::rehearsing::effects::notifies,
     config::{Config, InhibitRule, Route},
 };
 

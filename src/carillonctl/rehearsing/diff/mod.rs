@@ -7,10 +7,13 @@
 mod compare;
 mod derived;
 mod explanations;
+mod expressions;
 mod fallbacks;
 mod hours;
+mod inhibitions;
 mod pagers;
 mod sides;
+mod space;
 #[cfg(test)]
 mod tests;
 

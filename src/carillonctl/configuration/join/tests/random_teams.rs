@@ -1,55 +1,89 @@
-//! Adds and edits random teams' files. The server's own router, inhibitor and templates then judge whether an accepted
-//! change has cost another team anything.
+//! Makes random main files, and lets random teams rewrite their files. The server's own router, inhibitor and templates
+//! then judge whether an accepted change has touched an alert that the main file does not give to that team.
 
-use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
+use std::collections::BTreeMap;
 
-use chrono::{DateTime, TimeDelta};
-use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
+use rand::{
+    RngExt as _, SeedableRng as _,
+    rngs::StdRng,
+    seq::{IndexedRandom as _, SliceRandom as _},
+};
 
-use super::super::run;
+use super::*;
 use crate::{
-    alert::{Alert, Entry, Labels},
-    carillonctl::{args::JoinArgs, context::Context, testing::context},
-    config::{self, LoadOptions},
+    alert::matcher::{Matchers, ParseMode, parse_matchers},
     integrations::trial::Trial,
-    pipeline::{Router, inhibit::Inhibitor},
     template::Templates,
 };
 
-const TEAMS: [&str; 4] = ["a", "b", "c", "d"];
-const MAIN: &str = "route: {receiver: rest, routes: [{matchers: [env=dev, severity=high], continue: true}]}\n\
-                    receivers: [{name: rest}]\ntemplates: [main.tmpl]\n";
+const TEAMS: [&str; 3] = ["a", "b", "c"];
 const MAIN_TEMPLATES: &str = r#"{{ define "footer" }}{{ end }}{{ define "shared" }}main{{ end }}"#;
 
-/// Ways to name the team `@`, and ways to get that wrong.
-const OWN: [&str; 6] = ["team=@", "team=@", "team=~@(-.*)?", "team=~(?i)@", "team=~@|@-1", "team=~.*@"];
-const OTHERS: [&str; 12] = [
+/// What a place may give to the team `@`.
+const OWNED: [&str; 6] = ["ns=@", "ns=~@(-.*)?", "ns=~@|x", "ns=@,severity=high", "team=@", "team=\"\",ns!=x"];
+/// What any file may match on.
+const MATCHERS: [&str; 12] = [
     "severity=high",
     "severity!=high",
     "severity=~low|",
-    "env=prod",
-    "env!~prod|dev",
-    "env=~.+",
+    "ns=@",
+    "ns=~@(-.*)?",
+    "ns=a",
+    "ns=~.*",
+    "ns!~a|b",
     "team=\"\"",
     "team!=a",
-    "team!~[ab].*",
-    "team=~a.*",
-    "team=~.*-1",
-    "team=b",
+    "team=~[ab].*",
+    "team=@",
 ];
-const NAMES: [&str; 7] = ["@", "@", "@", "title", "shared", "footer", "__subject"];
+const NAMES: [&str; 9] = ["@", "@", "@", "@", "@", "title", "shared", "footer", "__subject"];
 
-/// What an alert causes: its message for a route of a team, and the alerts that would inhibit it.
-type Outcomes = BTreeMap<(usize, Arc<str>), (String, Vec<bool>)>;
+/// A main file, and the matchers of each team's places.
+struct Main {
+    text: String,
+    places: BTreeMap<&'static str, Vec<String>>,
+}
+
+/// What becomes of an alert: the receiver, route key and text of each message, and which alerts would inhibit it.
+#[derive(Debug, PartialEq)]
+struct Outcome {
+    messages: Vec<(Arc<str>, Arc<str>, String)>,
+    inhibited_by: Vec<bool>,
+}
 
 fn pick(choices: &[&str], team: &str, rng: &mut StdRng) -> String {
     choices.choose(rng).unwrap().replace('@', team)
 }
 
-/// Writes matchers under the keys that begin with `prefix`, some of them in the deprecated form.
-fn matchers(prefix: &str, own: Option<&str>, rng: &mut StdRng) -> String {
-    let mut all = Vec::from_iter(own.map(str::to_owned));
-    all.extend((0..rng.random_range(0..=1 + usize::from(own.is_none()))).map(|_| pick(&OTHERS, "", rng)));
+fn main_file(rng: &mut StdRng) -> Main {
+    let mut places = BTreeMap::new();
+    let mut routes = Vec::from_iter(rng.random_bool(0.7).then(|| "include: '*'".to_owned()));
+    for team in TEAMS {
+        let owned = Vec::from_iter((0..rng.random_range(0..=2)).map(|_| pick(&OWNED, team, rng)));
+        for matchers in &owned {
+            routes
+                .push(format!("{{include: {team}.yml, matchers: ['{matchers}'], continue: {}}}", rng.random_bool(0.2)));
+        }
+        places.insert(team, owned);
+    }
+    for _ in 0..2 {
+        let matcher = pick(&MATCHERS[..3], "", rng);
+        routes
+            .push(format!("{{matchers: ['{matcher}', ns=~x|a], receiver: pager, continue: {}}}", rng.random_bool(0.5)));
+    }
+    routes.shuffle(rng);
+
+    let wildcard = pick(&["", "'t/*', "], "", rng);
+    let text = main_with(&Vec::from_iter(routes.iter().map(String::as_str)))
+        + &format!("templates: [{wildcard}t/main]\n")
+        + "inhibit_rules: [{source_matchers: [severity=high, ns=x], target_matchers: [severity=low], equal: [team]}]";
+    Main { text, places }
+}
+
+/// Writes matchers under the keys that begin with `prefix`, some of them in the deprecated form or in a merge key.
+fn matchers(prefix: &str, first: Option<String>, team: &str, rng: &mut StdRng) -> String {
+    let mut all = Vec::from_iter(first);
+    all.extend((0..rng.random_range(0..=1)).map(|_| pick(&MATCHERS, team, rng)));
 
     let mut text = String::new();
     if let Some((name, value)) = all.first().and_then(|first| first.split_once('='))
@@ -60,37 +94,34 @@ fn matchers(prefix: &str, own: Option<&str>, rng: &mut StdRng) -> String {
         text = format!("{prefix}{key}: {{{name}: '{}'}}, ", value.trim_matches('"'));
         all.remove(0);
     }
-    format!("{text}{prefix}matchers: [{}]", Vec::from_iter(all.iter().map(|one| format!("'{one}'"))).join(", "))
+
+    let list = format!("{prefix}matchers: [{}]", Vec::from_iter(all.iter().map(|one| format!("'{one}'"))).join(", "));
+    text + &pick(&["@", "@", "<<: {@}", &format!("{prefix}matchers: [], <<: {{@}}")], &list, rng)
 }
 
-/// Returns a team's file, and its template file.
-fn files_of(team: &str, rng: &mut StdRng) -> [String; 2] {
-    let own = pick(&OWN, team, rng);
-    let perhaps_own = |prefix: &str, odds: f64, rng: &mut StdRng| {
-        let own = rng.random_bool(odds).then_some(&*own);
-        matchers(prefix, own, rng)
-    };
-
+/// Returns a team's file and its template file. If it `is_plain`, `join` has no reason to refuse them.
+fn files_of(team: &str, is_plain: bool, rng: &mut StdRng) -> [String; 2] {
+    let label =
+        if is_plain { format!("team={team}") } else { pick(&["team=@", "team=@", "team=a", "ns!=@"], team, rng) };
+    let own = (is_plain || rng.random_bool(0.7)).then_some(label);
     let mut file = format!(
-        "receivers: [{{name: &name {team}}}, {{name: {team}-pager}}]\ntemplates: ['{team}*.tmpl']\n\
-         route: {{<<: {{{}}}, receiver: *name, continue: {}, \
-         routes: [{{{}, receiver: {team}-pager, continue: {}}}]}}\n",
-        perhaps_own("", 0.7, rng),
+        "receivers: [{{name: &name {team}}}, {{name: {team}-pager}}]\ntemplates: ['t/{team}*']\n\
+         route: {{{}, receiver: *name, continue: {}, routes: [{{{}, receiver: {team}-pager, continue: {}}}]}}\n",
+        matchers("", own, team, rng),
         rng.random_bool(0.3),
-        perhaps_own("", 0.0, rng),
+        matchers("", None, team, rng),
         rng.random_bool(0.5),
     );
-    if rng.random_bool(0.4) {
-        let sides = [perhaps_own("source_", 0.5, rng), perhaps_own("target_", 0.6, rng)].join(", ");
-        let equal = pick(&["", "team", "env", "team, env"], team, rng);
+    if !is_plain && rng.random_bool(0.6) {
+        let sides = [matchers("source_", None, team, rng), matchers("target_", None, team, rng)].join(", ");
+        let equal = pick(&["", "team", "ns", "team, severity"], team, rng);
         file = format!("{file}inhibit_rules: [{{{sides}, equal: [{equal}]}}]\n");
     }
 
-    let name = pick(&NAMES, team, rng);
+    let name = if is_plain { team.to_owned() } else { pick(&NAMES, team, rng) };
     let body = pick(&["@", "@ {{ .Status }}", "main", ""], team, rng);
     let templates = format!(
-        "{{{{ define `{name}` }}}}{body}{{{{ end }}}}{{{{ define `{team}.text` }}}}{{{{ template `{name}` . }}}} \
-         {{{{ template `shared` . }}}} {{{{ template `footer` . }}}} {{{{ template `__subject` . }}}}{{{{ end }}}}"
+        "{{{{ define `{name}` }}}}{body}{{{{ end }}}}{{{{ define `{team}.text` }}}}{{{{ template `{name}` . }}}}{{{{ end }}}}"
     );
     [file, templates]
         .map(|text| if rng.random_bool(0.2) { format!("\u{feff}{}", text.replace('\n', "\r\n")) } else { text })
@@ -98,117 +129,115 @@ fn files_of(team: &str, rng: &mut StdRng) -> [String; 2] {
 
 fn all_alerts() -> Vec<Arc<Entry>> {
     let mut all = Vec::new();
-    for team in ["", "a", "A", "a-1", "a-b", "b", "b-1", "c", "c-1", "d", "d-c", "x"] {
-        for severity in ["", "high", "low"] {
-            for env in ["", "prod", "dev"] {
-                let pairs = [("alertname", "A"), ("env", env), ("severity", severity), ("team", team)];
-                all.push(Arc::new(Entry::new(Alert {
-                    labels: pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect(),
-                    annotations: Labels::default(),
-                    generator_url: "".into(),
-                    starts_at: DateTime::UNIX_EPOCH,
-                    ends_at: Some(DateTime::UNIX_EPOCH + TimeDelta::hours(1)),
-                    updated_at: DateTime::UNIX_EPOCH,
-                    timeout: false,
-                    firing_number: 1,
-                    accepted_at: DateTime::UNIX_EPOCH,
-                    explicit: false,
-                    zones: Default::default(),
-                    bounds: None,
-                })));
+    for team in ["", "a", "b", "c"] {
+        for ns in ["", "a", "a-1", "b", "c", "x"] {
+            for severity in ["high", "low"] {
+                all.push(firing(labels(&format!("alertname=A team={team} ns={ns} severity={severity}"))));
             }
         }
     }
     all
 }
 
-/// Joins the files of `teams` in `dir`. Returns `None` if they are refused.
-fn outcomes(
-    dir: &Path,
-    teams: &BTreeMap<&str, [String; 2]>,
-    alerts: &[Arc<Entry>],
-    context: &Context,
-) -> Option<Outcomes> {
-    for (team, [file, templates]) in teams {
-        fs::write(dir.join(team), file).unwrap();
-        fs::write(dir.join(format!("{team}.tmpl")), templates).unwrap();
-    }
-    let args = JoinArgs { main: Some(dir.join("main")), teams: teams.keys().map(|team| dir.join(team)).collect() };
-    let mut joined = Vec::new();
-    run(&args, context, &mut joined).ok()?;
-
-    let config = config::parse(str::from_utf8(&joined).unwrap(), dir, &LoadOptions::default()).unwrap().config;
+fn outcomes(config: &Config, alerts: &[Arc<Entry>]) -> Vec<Outcome> {
     let now = DateTime::UNIX_EPOCH;
+    let router = Router::new(&config.route);
+    let templates = Templates::load(&config.templates).unwrap();
+
+    let message = |route: &Arc<config::Route>, labels: &Labels| {
+        let trial = Trial {
+            receiver: &route.receiver,
+            labels: labels.clone(),
+            annotations: Labels::default(),
+            generator_url: "".into(),
+            external_url: "".into(),
+            is_resolved: false,
+        };
+        let own = TEAMS.iter().filter(|team| route.receiver.starts_with(**team)).map(|team| format!("{team}.text"));
+        let names = own.chain(["shared", "footer", "__subject"].map(str::to_owned));
+        let calls = String::from_iter(names.map(|name| format!("{{{{ template `{name}` . }}}} ")));
+        let text = templates.text(&calls, &trial.notification(now).template_data()).unwrap();
+        (Arc::clone(&route.receiver), Arc::clone(&route.key), text)
+    };
+    let messages = |labels: &Labels| router.routes_of(labels).map(|route| message(route, labels)).collect();
+    let outcome = |alert: &Arc<Entry>| Outcome { messages: messages(alert.labels()), inhibited_by: Vec::new() };
+    let mut outcomes = Vec::from_iter(alerts.iter().map(outcome));
 
     let inhibitor = Inhibitor::new(&config.inhibit_rules);
-    let mut inhibited_by = vec![Vec::new(); alerts.len()];
     for source in alerts {
         inhibitor.observe(source);
-        for (target, sources) in alerts.iter().zip(&mut inhibited_by) {
-            sources.push(inhibitor.inhibited_by(target.labels(), now).is_some());
+        for (target, outcome) in alerts.iter().zip(&mut outcomes) {
+            outcome.inhibited_by.push(inhibitor.inhibited_by(target.labels(), now).is_some());
         }
         inhibitor.forget(source.fingerprint());
     }
+    outcomes
+}
 
-    let router = Router::new(&config.route);
-    let templates = Templates::load(&config.templates).unwrap();
-    let mut outcomes = Outcomes::new();
-    for (number, alert) in alerts.iter().enumerate() {
-        for route in router.routes_of(alert.labels()).filter(|route| &*route.receiver != "rest") {
-            let trial = Trial {
-                receiver: &route.receiver,
-                labels: alert.labels().clone(),
-                annotations: Labels::default(),
-                generator_url: "".into(),
-                external_url: "".into(),
-                is_resolved: false,
-            };
-            let call = format!("{{{{ template `{}.text` . }}}}", &route.receiver[..1]);
-            let text = templates.text(&call, &trial.notification(now).template_data()).unwrap();
-            outcomes.insert((number, Arc::clone(&route.receiver)), (text, inhibited_by[number].clone()));
-        }
+/// Returns the matchers of what `team` may change: those of its places, or else the value of `team` in its route.
+fn owned(team: &str, main: &Main, config: &Config) -> Vec<Matchers> {
+    let parse = |text: &String| Matchers::new(parse_matchers(ParseMode::Fallback, text).unwrap());
+    if !main.places[team].is_empty() {
+        return main.places[team].iter().map(parse).collect();
     }
-    Some(outcomes)
+
+    let route = config.route.routes.iter().find(|route| &*route.receiver == team).unwrap();
+    let is_label = |text: &String| ["team=\"a\"", "team=\"b\"", "team=\"c\""].contains(&&**text);
+    vec![parse(&route.matchers.iter().map(ToString::to_string).find(is_label).unwrap())]
 }
 
 #[test]
-fn an_accepted_change_of_one_team_costs_no_other_team_an_alert_or_its_text() {
+#[ignore = "long tier"]
+fn whatever_a_team_writes_all_alerts_outside_its_matchers_stay_as_they_were() {
     let seeds = std::env::var("CARILLON_SEEDS").map_or(12, |number| number.parse().unwrap());
-    let context = context();
     let alerts = all_alerts();
     let mut refused = 0;
-    let mut compared = 0;
+    let mut effective = 0;
 
     for seed in 0..seeds {
         let rng = &mut StdRng::seed_from_u64(seed);
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("main"), MAIN).unwrap();
-        fs::write(folder.path().join("main.tmpl"), MAIN_TEMPLATES).unwrap();
+        let main = main_file(rng);
+        let folder = Folder::of(&main.text, &["", "", ""]);
+        let save = |team: &str, [file, templates]: &[String; 2]| {
+            folder.put(&format!("{team}.yml"), file);
+            folder.put(&format!("t/{team}"), templates);
+        };
 
-        let mut teams = BTreeMap::new();
-        let mut before = Outcomes::new();
-        for _ in 0..20 {
+        folder.put("t/main", MAIN_TEMPLATES);
+        let mut teams = BTreeMap::from(TEAMS.map(|team| (team, files_of(team, true, rng))));
+        for (team, files) in &teams {
+            save(team, files);
+        }
+        let mut config = folder.config();
+        let mut before = outcomes(&config, &alerts);
+
+        for _ in 0..15 {
             let team = *TEAMS.choose(rng).unwrap();
-            let mut changed = teams.clone();
-            changed.insert(team, files_of(team, rng));
-            let Some(after) = outcomes(folder.path(), &changed, &alerts, &context) else {
+            let files = files_of(team, false, rng);
+            save(team, &files);
+            let Ok(text) = folder.join(&CONTEXT).0 else {
                 refused += 1;
+                save(team, &teams[team]);
                 continue;
             };
 
-            let of_others = Vec::from_iter(before.iter().filter(|((_, receiver), _)| !receiver.starts_with(team)));
-            compared += u64::from(!of_others.is_empty());
-            for (key, (text, was_inhibited)) in of_others {
-                let is_kept = after.get(key).is_some_and(|(new_text, is_inhibited)| {
-                    new_text == text && is_inhibited.iter().zip(was_inhibited).all(|(is, was)| is <= was)
-                });
-                let alert = alerts[key.0].labels();
-                assert!(is_kept, "seed {seed}: {team} has harmed {alert:?} for {}: {teams:#?} {changed:#?}", key.1);
+            let changed = folder.parse(&text);
+            let after = outcomes(&changed, &alerts);
+            let owned = [owned(team, &main, &config), owned(team, &main, &changed)].concat();
+            for ((alert, was), is) in alerts.iter().zip(&before).zip(&after) {
+                let labels = alert.labels();
+                let is_owned = owned.iter().any(|matchers| matchers.matches(labels));
+                assert!(is_owned || was == is, "seed {seed}: {team} has changed {labels:?}: {teams:#?}\n{text}");
             }
-            teams = changed;
-            before = after;
+
+            effective += u64::from(before != after);
+            teams.insert(team, files);
+            (config, before) = (changed, after);
         }
     }
 
-    assert!(refused > 3 * seeds && compared > 3 * seeds, "{refused} changes were refused, and {compared} compared");
+    assert!(
+        refused > 3 * seeds && effective > 3 * seeds,
+        "{refused} changes were refused, and {effective} had an effect"
+    );
 }

@@ -1,5 +1,5 @@
-//! Searches for a pair of alerts that shows the effect of an inhibition rule: the rule lets one alert inhibit the
-//! other, and none of some other rules does.
+//! Searches for a pair of alerts that shows the effect of a changed inhibition rule: the rule lets one alert inhibit
+//! the other, and no rule of the other configuration does.
 
 use std::{collections::BTreeSet, rc::Rc};
 

@@ -1,4 +1,4 @@
-//! Generates label values for example alerts. Each value matches only some of the regular expressions on
+//! Generates label values for the example alerts of `diff`. Each value matches only some of the regular expressions on
 //! its label, and so reveals how they differ.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,34 +29,6 @@ pub fn values<'c>(
         } else {
             let changed = changed(&old, &new).join(" and ");
             incomparable.push(format!("cannot compare the expressions for the label {name}: {changed}"));
-        }
-    }
-
-    (all, incomparable)
-}
-
-/// Generates further values for each label of `matchers`. With those that the matchers name, there is then a value for
-/// every subset of the label's matchers that any value satisfies. Also returns the labels whose expressions are too
-/// large for that.
-pub fn all_values<'c>(matchers: &[&'c Matcher]) -> (BTreeMap<&'c str, Vec<String>>, BTreeSet<&'c str>) {
-    let mut all = BTreeMap::new();
-    let mut incomparable = BTreeSet::new();
-    for name in BTreeSet::from_iter(matchers.iter().map(|it| it.name())) {
-        let own = || matchers.iter().copied().filter(|it| it.name() == name);
-        let values = if own().any(is_pattern) {
-            re2::distinguishing(&Vec::from_iter(patterns(own()).iter().map(String::as_str)))
-        } else {
-            let mut unnamed = "other".to_owned();
-            while own().any(|it| it.matches_value(&unnamed) == it.op().is_equal()) {
-                unnamed.push('_');
-            }
-            Some(vec![unnamed])
-        };
-
-        if let Some(values) = values {
-            all.insert(name, values);
-        } else {
-            incomparable.insert(name);
         }
     }
 

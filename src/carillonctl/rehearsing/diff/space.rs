@@ -1,4 +1,4 @@
-//! Represents sets of alerts as bit sets, precisely enough for some given matchers.
+//! Represents sets of alerts as bit sets, precisely enough for the matchers of two configurations.
 //!
 //! Each label gets a finite list of values: the values that matchers name, and a few that none does. An [`AlertSet`]
 //! allows some values of each label, and contains every combination of them.
@@ -27,7 +27,7 @@ pub struct Label<'c> {
     words: Range<usize>,
 }
 
-/// All example alerts that a search can find. Each label gets a few candidate values, and every combination of these
+/// All example alerts that `diff` can generate. Each label gets a few candidate values, and every combination of these
 /// values is one alert.
 pub struct AlertSpace<'c> {
     pub labels: Vec<Label<'c>>,
