@@ -88,6 +88,13 @@ fn a_peer_that_gets_no_alerts_is_a_problem_on_both_sides_until_it_is_named() {
         let text = wait_for_doctor(&[&url(node)], false, "added gets no alerts from seed, whose --cluster.peer");
         assert!(text.contains("Add added to the --cluster.peer of seed"), "{text}");
     }
+    let why = Command::new(env!("CARGO_BIN_EXE_carillonctl"))
+        .env_clear()
+        .args([&format!("--alertmanager.url={}", url(&added)), "why", "Absent"])
+        .output();
+    let errors = String::from_utf8(why.unwrap().stderr).unwrap();
+    assert!(errors.contains("no alert matches") && errors.contains("Incomplete: seed did not answer"), "{errors}");
+
     wait_for("the page has the warning", LIMIT, || {
         let page = added.text("/cluster");
         (page.contains("<bdi>added</bdi> gets no alerts from <bdi>seed</bdi>") && page.contains("verdict w"))
@@ -97,6 +104,19 @@ fn a_peer_that_gets_no_alerts_is_a_problem_on_both_sides_until_it_is_named() {
     seed.stop();
     let seed = start(dirs[0].path(), "seed", [ports[0], ports[1]], &login);
     wait_for_doctor(&[&url(&seed), &url(&added)], true, "No problem found.");
+}
+
+#[test]
+fn a_node_that_reaches_none_of_its_peers_is_a_problem_until_one_answers() {
+    let dirs = [(); 2].map(|()| dir_with(PLAIN));
+    let ports = free_ports(2);
+    let a = start(dirs[0].path(), "a", [ports[0], ports[1]], "--cluster.settle-timeout=1s");
+
+    let text = wait_for_doctor(&[&url(&a)], false, &format!("a reaches none of its peers: 127.0.0.1:{}", ports[1]));
+    assert!(text.contains("firewall"), "{text}");
+
+    let b = start(dirs[1].path(), "b", [ports[1], ports[0]], "--log.level=info");
+    wait_for_doctor(&[&url(&a), &url(&b)], true, "No problem found.");
 }
 
 #[test]

@@ -78,6 +78,9 @@ pub struct Node {
     pub deliveries: Vec<Delivery>,
     /// All cluster members that the node knows, including itself.
     pub members: Vec<Member>,
+    /// The addresses and host names of the node's `--cluster.peer` that lead to no member.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unreached_peers: Vec<String>,
     /// What the node has learned by asking all members, including itself. Empty for an Alertmanager.
     #[serde(skip)]
     pub reports: Vec<Report>,

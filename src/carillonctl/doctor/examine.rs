@@ -31,6 +31,7 @@ pub(in crate::carillonctl) fn problems(asked: &[NodeResponse]) -> Vec<Problem> {
     let nodes: Vec<(&str, &Node)> =
         asked.iter().filter_map(|asked| Some((asked.url.as_str(), asked.answer.as_ref().ok()?))).collect();
     found.states(&nodes, asked.len() > 1);
+    found.lone_nodes(&nodes);
     found.unknown_members(&nodes);
     found.addresses(&nodes);
 
@@ -173,22 +174,40 @@ impl Problems {
         }
     }
 
+    /// Reports each node that has no live peer, although its `--cluster.peer` names some that it does not know as down.
+    fn lone_nodes(&mut self, nodes: &[(&str, &Node)]) {
+        for (_, node) in nodes {
+            let is_alone = node.members.iter().all(|member| member.is_self || member.state == "down");
+            if is_alone && !node.unreached_peers.is_empty() {
+                self.add(
+                    format!("{} reaches none of its peers: {}", node.name, node.unreached_peers.join(", ")),
+                    "Check that they run, that their names resolve, and that no firewall or network policy closes \
+                     their cluster port for TCP or UDP. All nodes need the same --cluster.secret-file, --cluster.label \
+                     and --cluster.tls-config. Take a node that was removed for good out of --cluster.peer.",
+                );
+            }
+        }
+    }
+
     /// Reports each member that some node knows and another does not.
     fn unknown_members(&mut self, nodes: &[(&str, &Node)]) {
         let clustered = || nodes.iter().filter(|(_, node)| !node.name.is_empty());
-        let all: BTreeSet<&str> =
-            clustered().flat_map(|(_, node)| node.members.iter().map(|member| member.name.as_str())).collect();
+        let members = clustered().flat_map(|(_, node)| &node.members);
+        let all: BTreeMap<&str, &str> = members.map(|member| (&*member.name, &*member.address)).collect();
         let has_alertmanager = clustered().any(|(_, node)| node.program == ALERTMANAGER);
         let secret_advice =
             if has_alertmanager { " Alertmanager cannot join nodes that have a --cluster.secret-file." } else { "" };
 
         for (_, node) in clustered() {
-            for name in all.iter().filter(|name| !node.members.iter().any(|member| member.name == **name)) {
+            for (name, address) in
+                all.iter().filter(|(name, _)| !node.members.iter().any(|member| member.name == **name))
+            {
                 self.add(
                     format!("{} does not know {name}", node.name),
                     format!(
-                        "Give {} a --cluster.peer with the address of {name}, and check that both have the same \
-                         --cluster.secret-file, --cluster.label and --cluster.tls-config.{secret_advice}",
+                        "Check that no firewall closes the port at {address} for TCP or UDP, that a --cluster.peer of \
+                         {} leads there, and that both have the same --cluster.secret-file, --cluster.label and \
+                         --cluster.tls-config.{secret_advice}",
                         node.name
                     ),
                 );
@@ -551,6 +570,22 @@ mod tests {
             found,
             ["a does not know b", "the nodes do not agree who notifies first (b and c: a, b, c; a: a, c)"]
         );
+    }
+
+    #[test]
+    fn unreached_peers_are_a_problem_only_for_a_node_that_has_no_other() {
+        let mut asked = cluster();
+        node(&mut asked, 0).unreached_peers = vec!["10.0.0.4:9094".to_owned(), "e".to_owned()];
+        assert_eq!(problems(&asked), []);
+
+        node(&mut asked, 0).members.truncate(1);
+        let found = problems(&asked[..1]);
+        assert_eq!(Vec::from_iter(found.iter().map(|it| &*it.what)), ["a reaches none of its peers: 10.0.0.4:9094, e"]);
+        assert!(found[0].advice.contains("firewall"), "{found:?}");
+
+        node(&mut asked, 0).unreached_peers.clear();
+        assert_eq!(problems(&asked[..1]), []);
+        assert!(problems(&asked)[0].advice.contains("no firewall closes the port at b:9094"));
     }
 
     #[test]

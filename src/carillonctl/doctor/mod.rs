@@ -157,13 +157,14 @@ fn note_errors(attempts: Vec<TestAttempt>, deliveries: &mut BTreeMap<String, Del
 
 fn node(status: &Status, metrics: BTreeMap<String, String>) -> Node {
     #[derive(Default, Deserialize)]
-    #[serde(default)]
+    #[serde(default, rename_all = "camelCase")]
     struct Cluster {
         name: String,
         status: String,
         peers: Vec<Member>,
         members: Vec<Member>,
         encrypted: Option<bool>,
+        unreached_peers: Vec<String>,
     }
 
     let cluster: Cluster = serde_json::from_str(status.cluster.get()).unwrap_or_default();
@@ -196,6 +197,7 @@ fn node(status: &Status, metrics: BTreeMap<String, String>) -> Node {
         degraded: above_zero(&metrics, "alertmanager_notifications_degraded_total"),
         deliveries: Vec::new(),
         members,
+        unreached_peers: cluster.unreached_peers,
         reports: Vec::new(),
     }
 }

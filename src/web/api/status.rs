@@ -14,7 +14,7 @@ use super::{
 use crate::{
     base::{clock::Time, metrics::BuildInfo},
     cluster::{MemberlessAddress, Program},
-    config::{Loaded, Route},
+    config::Loaded,
     pipeline::dispatch::HeldEnds,
 };
 
@@ -28,7 +28,7 @@ pub struct ClusterStatus {
     pub peers: Vec<PeerStatus>,
     /// The details of all known members. They appear under the JSON key `members`, which Alertmanager does not have.
     pub members: Vec<MemberStatus>,
-    /// The `--cluster.peer` addresses at which there is no member. Only the web UI shows them.
+    /// The `--cluster.peer` addresses at which there is no member.
     pub memberless: Vec<MemberlessAddress>,
     /// Set while "resolved" notifications for expired alerts are held back, because unreachable peers may still receive
     /// those alerts. It appears under the JSON key `heldEnds`.
@@ -40,7 +40,7 @@ pub struct ClusterStatus {
 }
 
 /// This node's cluster settings, with the results of looking up peers' names and the counts of rejected traffic. The
-/// API only says whether the traffic is encrypted.
+/// API only says whether the traffic is encrypted, and which names have no address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterSetup {
     /// The value of `--cluster.label`. Nodes with another label are rejected.
@@ -144,6 +144,13 @@ pub struct PeerStatus {
 }
 
 impl ClusterStatus {
+    /// Returns what `--cluster.peer` names in vain: addresses without a member, and host names without an address.
+    fn unreached_peers(&self) -> Vec<String> {
+        let addresses = self.memberless.iter().map(|peer| peer.address.to_string());
+        let names = self.setup.names.iter().filter(|name| name.addresses == 0);
+        addresses.chain(names.map(|name| name.host.clone())).collect()
+    }
+
     fn push(&self, out: &mut Vec<u8>) {
         out.push(b'{');
         if let Some(name) = &self.name {
@@ -174,6 +181,12 @@ impl ClusterStatus {
             push_array(out, &self.members, |out, member| member.push(out));
             let is_encrypted = self.setup.has_secret || self.setup.has_tls;
             out.extend_from_slice(format!(",\"encrypted\":{is_encrypted}").as_bytes());
+        }
+
+        let unreached = self.unreached_peers();
+        if !unreached.is_empty() {
+            out.extend_from_slice(b",\"unreachedPeers\":");
+            push_array(out, &unreached, |out, peer| push_string(out, peer));
         }
         if let Some(held) = &self.held_ends {
             out.extend_from_slice(b",\"heldEnds\":{\"until\":");
@@ -208,28 +221,13 @@ impl StatusText {
     }
 }
 
-/// Collects in `found` the ids of the routes at or below `route` that switch grouping off with `group_by: []`,
-/// overriding an ancestor's grouping. The status lists them separately, because Alertmanager's configuration dump
-/// leaves out an empty `group_by`.
-fn ungrouped<'r>(route: &'r Route, is_grouped_above: bool, found: &mut Vec<&'r str>) {
-    let is_grouped = route.group_by_all || !route.group_by.is_empty();
-    if is_grouped_above && !is_grouped {
-        found.push(&route.id);
-    }
-
-    for child in &route.routes {
-        ungrouped(child, is_grouped_above || is_grouped, found);
-    }
-}
-
 fn rest(loaded: &Loaded, started_at: Time, build: BuildInfo) -> Vec<u8> {
     let original = &*loaded.original;
     let mut out = Vec::with_capacity(original.len() + original.len() / 8 + 256);
     out.extend_from_slice(b"\"original\":");
     push_string(&mut out, original);
 
-    let mut routes = Vec::new();
-    ungrouped(&loaded.config.route, false, &mut routes);
+    let routes = loaded.config.route.ungrouped_ids();
     if !routes.is_empty() {
         out.extend_from_slice(b",\"ungroupedRoutes\":");
         push_array(&mut out, &routes, |out, id| push_string(out, id));
@@ -291,6 +289,17 @@ mod tests {
     #[test]
     fn without_a_cluster_there_is_no_name() {
         assert_eq!(text(&ClusterStatus::default()), r#"{"peers":[],"status":"disabled"}"#);
+    }
+
+    #[test]
+    fn addresses_without_a_member_and_names_without_an_address_are_unreached_peers() {
+        let name = |host: &str, addresses| PeerName { host: host.into(), addresses, is_failing: false };
+        let cluster = ClusterStatus {
+            memberless: vec![MemberlessAddress { address: ([127, 0, 0, 2], 9094).into(), left: None }],
+            setup: ClusterSetup { names: vec![name("known", 1), name("misspelt", 0)], ..ClusterSetup::default() },
+            ..ClusterStatus::default()
+        };
+        assert!(text(&cluster).ends_with(r#","unreachedPeers":["127.0.0.2:9094","misspelt"]}"#));
     }
 
     #[test]
