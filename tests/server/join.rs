@@ -229,5 +229,9 @@ fn a_refusal_or_a_failed_write_leaves_the_file_as_it_was() {
     let main = content("main");
     assert!(write(dir, "", "./main main good").unwrap_err().contains("one of the files that are joined"));
     assert!(write(dir, "", ". main good").unwrap_err().contains("not a regular file"));
+    assert!(write(dir, "", "main good").unwrap_err().contains("name the main file first"));
     assert_eq!(content("main"), main);
+
+    fs::write(dir.join("out"), "route:\n  routes:\n  - include: good\n").unwrap();
+    assert!(write(dir, "", "out main").unwrap_err().contains("it is a main file"));
 }

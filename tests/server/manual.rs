@@ -366,11 +366,12 @@ fn the_mail_of_the_fallback_is_short_plain_text() {
 fn the_files_of_teams_are_joined() {
     let home = tempfile::tempdir().unwrap();
     let (dir, example) = (home.path(), yaml_with(TESTING, "teams/web.yml"));
-    let (main, web) = example.split_once("# teams/web.yml").unwrap();
+    let (main, teams) = example.split_once("# teams/ads.yml").unwrap();
+    let (ads, web) = teams.split_once("# teams/web.yml").unwrap();
     fs::create_dir(dir.join("teams")).unwrap();
     fs::write(dir.join("main.yml"), main).unwrap();
     fs::write(dir.join("teams/web.yml"), web).unwrap();
-    fs::write(dir.join("teams/ads.yml"), web.replace("matchers: [team=\"web\"]", "").replace("web", "ads")).unwrap();
+    fs::write(dir.join("teams/ads.yml"), ads).unwrap();
 
     run(dir, &block_with(TESTING, "config join"));
     run(dir, "carillonctl check-config --strict alertmanager.yml");

@@ -41,7 +41,8 @@ pub fn check(layout: &Layout<'_>, mode: ParseMode, findings: &mut Findings) {
             let what = format!("{UNDELIVERED_ALERT} never gets to this route, because it does not match {obstacle}");
             let advice = format!(
                 "make it the first route in {}, with its receiver and continue: true. Give it only the matchers \
-                 alertname=\"{UNDELIVERED_ALERT}\" and receiver=\"NAME\", for the receiver that it watches",
+                 alertname=\"{UNDELIVERED_ALERT}\" and receiver=\"NAME\", for the receiver that it watches. \
+                 If it takes other alerts too, keep it here for those",
                 layout.files.main.path.display()
             );
             findings.refuse(file.at(ROUTE, id), what, advice);

@@ -8,7 +8,10 @@ use super::{
     part::{File, RULES},
 };
 use crate::{
-    alert::matcher::{MatchOp, Matcher, ParseMode},
+    alert::{
+        matcher::{MatchOp, Matcher, ParseMode},
+        own::{UNDELIVERED_ALERT, name_undelivered_alarm},
+    },
     carillonctl::configuration::lint::contradiction::Contradiction,
     config::matching::{self, Condition, Rule},
 };
@@ -68,7 +71,12 @@ fn refusal(file: &File, routes: &[&TeamRoute<'_>], layout: &Layout<'_>) -> Optio
 fn additions(rule: &Rule, routes: &[&TeamRoute<'_>]) -> Vec<Vec<Condition>> {
     let mut all = Vec::new();
     for route in routes {
-        let added = Vec::from_iter(route.matchers.iter().filter(|it| !rule.target.contains(it)).cloned());
+        let mut added = Vec::from_iter(route.matchers.iter().filter(|it| !rule.target.contains(it)).cloned());
+        // Only a target that names the fallback's alert mutes it, and the team's own target does not.
+        if names_alarm(&added) && !names_alarm(&rule.target) {
+            added.extend(Matcher::new(MatchOp::NotEqual, "alertname", UNDELIVERED_ALERT).ok().map(Condition::listed));
+        }
+
         match exclusions(rule, &added) {
             Some(exclusions) => all.extend(exclusions.into_iter().map(|one| [&added[..], &[one]].concat())),
             None => all.push(added),
@@ -78,6 +86,10 @@ fn additions(rule: &Rule, routes: &[&TeamRoute<'_>]) -> Vec<Vec<Condition>> {
     // A rule may be meant for only one of a file's places. If it can mute in none, `check-config` shall say so.
     let (live, dead): (Vec<_>, Vec<_>) = all.into_iter().partition(|added| can_hold(of_targets(rule).chain(added)));
     if live.is_empty() { vec![dead.into_iter().next().unwrap_or_default()] } else { live }
+}
+
+fn names_alarm(conditions: &[Condition]) -> bool {
+    name_undelivered_alarm(&Vec::from_iter(conditions.iter().filter_map(Condition::fixed).cloned()))
 }
 
 /// An alert that matches both sides of a rule is not muted by another such alert. So a rule like "`HostDown` mutes all

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use super::{
     findings::Findings,
-    part::{CONTINUE, Entry, File, INCLUDE, MATCHERS, ROUTES},
+    part::{CONTINUE, Entry, File, INCLUDE, MATCHERS, ROUTE, ROUTES},
 };
 use crate::{
     alert::matcher::ParseMode,
@@ -41,6 +41,8 @@ pub fn read(
     mut index_of: impl FnMut(&Path) -> Option<usize>,
     findings: &mut Findings,
 ) -> Vec<Child> {
+    refuse_team_as_main(main, mode, findings);
+
     let mut children = Vec::new();
     let mut others = None;
     for id in main.items(ROUTES) {
@@ -65,6 +67,15 @@ pub fn read(
         }
     }
     children
+}
+
+/// `join --write main.yml teams/*.yml` takes the first team's file for the main file.
+fn refuse_team_as_main(main: &File, mode: ParseMode, findings: &mut Findings) {
+    let Some(root) = main.route() else { return };
+    if matching::route(&main.tree, root.value, mode).is_ok_and(|matchers| !matchers.is_empty()) {
+        let advice = "name the main file first, and then the teams' files".to_owned();
+        findings.refuse(main.at(ROUTE, root.key), "the root route cannot have matchers".to_owned(), advice);
+    }
 }
 
 /// Returns the index of the team's file at `path`, which is the value of `include`.

@@ -136,7 +136,8 @@ fn places_for(unplaced: &[Unplaced<'_>], layout: &Layout<'_>) -> String {
 
     let mut text = format!(
         "\nThese places keep the routing as the files have it. Put them {position}.\n\
-         Files that you add later come after them, so the one include: \"*\" belongs before any route for the rest.\n\
+         If one of them takes the rest, put the one include: \"*\" before it, or it takes later teams' alerts too.\n\
+         A place that continues keeps its alerts from the root's receiver, unless a later route names that.\n\
          First check that each team owns what its place matches, because it can take and mute those alerts.\n"
     );
     let dir = location(main).with_file_name("");

@@ -12,7 +12,7 @@ use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::files::Files;
-use crate::carillonctl::error::CtlError;
+use crate::carillonctl::{configuration::origins::HEADING, error::CtlError};
 
 /// Makes `new` the content of the file at `path`, which is created if there is none.
 ///
@@ -38,13 +38,26 @@ pub fn in_place(path: &Path, new: &[u8], parts: &Files) -> Result<(), CtlError> 
     if old == new {
         return Ok(());
     }
+    if has_places(&old) {
+        return Err(failure("it has a route with include, so it is a main file".to_owned()));
+    }
 
     let Err(error) = overwrite(&mut file, new) else { return Ok(()) };
-    let restored = if existing.is_some() { restore(&mut file, &old, new) } else { fs::remove_file(path) };
+    let restored = if existing.is_some() {
+        restore(&mut file, &old, new)
+    } else {
+        fs::canonicalize(path).and_then(fs::remove_file)
+    };
     Err(failure(match restored {
         Ok(()) => format!("{error}. Nothing has changed"),
         Err(second) => format!("{error}. The file may be damaged, because undoing the write failed too: {second}"),
     }))
+}
+
+fn has_places(content: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(content);
+    let mut items = text.lines().filter_map(|line| line.trim_start().strip_prefix("- "));
+    !text.starts_with(HEADING) && items.any(|item| item.trim_start_matches([' ', '{']).starts_with("include:"))
 }
 
 /// Returns the file at `path` with its content.

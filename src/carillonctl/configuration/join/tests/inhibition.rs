@@ -79,3 +79,13 @@ fn a_place_that_continues_may_have_no_rules() {
     let error = with_rule(&places, "", "source_matchers: [a=1]").error();
     assert!(error.starts_with("a.yml:4: inhibit_rules: the place in main.yml:5 continues"), "{error}");
 }
+
+#[test]
+fn a_place_for_the_fallback_does_not_let_an_ordinary_rule_mute_it() {
+    let fallback = "{include: a.yml, matchers: [alertname=NotificationUndelivered, receiver=a]}";
+    let rule = "{source_matchers: [alertname=Down], target_matchers: ['severity!=critical']}";
+    let config = with_rule(&[fallback, PLACES[0]], "", rule).config();
+
+    assert!(mutes(&config, "alertname=Down", "alertname=Slow ns=a"));
+    assert!(!mutes(&config, "alertname=Down", "alertname=NotificationUndelivered receiver=a undelivered_id=1"));
+}
