@@ -561,11 +561,10 @@ impl Window<'_> {
     }
 
     /// The short words, times and labels that are broken over two lines. A word may break after a hyphen or a slash.
-    /// The tables of Report and Timeline are left out.
     pub fn broken_words(&self) -> Vec<String> {
         let script = r#"const SHORT_MAX = 24, range = new Range(), broken = [];
             const isSplit = () => (([first, ...rest]) => rest.some(box => box.top > first.bottom - 3))([...range.getClientRects()]);
-            const isShown = el => el.checkVisibility() && getComputedStyle(el).clipPath === 'none' && !el.closest('.sr, .tally');
+            const isShown = el => el.checkVisibility() && getComputedStyle(el).clipPath === 'none' && !el.closest('.sr');
 
             const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
             for (let text; text = texts.nextNode();) {
