@@ -186,3 +186,22 @@ fn the_end_of_a_silence_notifies_as_predicted() {
     see(&server, &format!("{path}?done=expired&id={id}"), repeat);
     assert_eq!(pager.wait("the pager's notifications", |received| Some(received.len())), 1);
 }
+
+#[test]
+fn a_failure_that_was_reported_as_undelivered_outlasts_a_restart() {
+    let (pager, mail) = (Hook::start(), Hook::start());
+    mail.answer(500);
+    let dir = dir_with(&config(&pager, &mail));
+    let server = Server::start(dir.path(), &[]);
+
+    let ends_at = (Utc::now() + TimeDelta::minutes(10)).to_rfc3339();
+    let alarm = json!({"alertname": "NotificationUndelivered", "receiver": "mail", "integration": "webhook"});
+    server.post_alerts(&json!([
+        {"labels": {"alertname": "DiskFull"}, "endsAt": ends_at},
+        {"labels": alarm, "annotations": {"cause": "webhook[0]: answered 500"}, "endsAt": ends_at},
+    ]));
+    see(&server, "/alerts", "Not delivered to 1 receiver");
+    server.stop();
+
+    see(&Server::start(dir.path(), &[]), "/alerts", "Not delivered to 1 receiver");
+}

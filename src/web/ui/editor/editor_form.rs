@@ -401,7 +401,10 @@ impl Form {
     /// times give another schedule.
     fn set_next_window(&mut self, time: &LocalTime, schedule: Schedule) {
         let Some(window) = schedule.window_at(time.now) else { return };
-        self.repeat = Repeat::giving(schedule, time, window);
+        // Only an unchanged series may lack a comment.
+        if !self.comment.trim().is_empty() {
+            self.repeat = Repeat::giving(schedule, time, window);
+        }
         self.set_end(time, window.ends_at);
         if self.repeat.uses_times() || window.starts_at > time.now {
             self.starts = time.field(window.starts_at);

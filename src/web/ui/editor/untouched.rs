@@ -33,7 +33,13 @@ pub fn annotations(
             Some((name, stored)) => (name.clone(), line(value, Some(stored))),
             None if !name.trim().is_empty() => (line(name, None), line(value, None)),
             None if value.trim().is_empty() => continue,
-            None => return Err(html!("<b>The annotation “{}” has no name.</b>", Shown(&cut(value, 40)))),
+            None => {
+                let value = cut(value, 40);
+                return Err(html!(
+                    "<b>The annotation “{}” has no name.</b> To remove it, empty it too.",
+                    Shown(&value)
+                ));
+            }
         };
 
         if all.contains_key(&name) {

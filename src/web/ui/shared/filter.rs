@@ -133,7 +133,9 @@ impl Item {
 
         match parse_matcher(mode, terms::double_quoted(term).as_deref().unwrap_or(term)) {
             Ok(matcher) => Item::Matcher(matcher),
-            Err(error) if term.contains(['=', '~', '{', '}']) || term.starts_with('!') => Item::Bad(error),
+            Err(error) if term.contains(['=', '~', '{', '}']) || term.trim_end_matches('!').contains('!') => {
+                Item::Bad(error)
+            }
             Err(_) => Item::Words(words_of(term)),
         }
     }
@@ -318,8 +320,8 @@ mod tests {
             assert_eq!(items(&[&format!("{word} a=b")]), [format!("words {word}"), "matcher a=\"b\"".to_owned()]);
         }
         assert_eq!(
-            items(&["url=http://x/?a=1", "ready?=\"no\"", "!full"]),
-            ["matcher url=\"http://x/?a=1\"", "matcher ready?=\"no\"", "bad !full"]
+            items(&["url=http://x/?a=1", "ready?=\"no\"", "!full", "env!prod"]),
+            ["matcher url=\"http://x/?a=1\"", "matcher ready?=\"no\"", "bad !full", "bad env!prod"]
         );
     }
 

@@ -102,7 +102,7 @@ fn confirmation(
     let history = LastSilenced::default();
     let views: Vec<SilenceView> = chosen
         .iter()
-        .map(|(silence, state)| SilenceView::of(request, snapshot, silence, *state, &effects, &history))
+        .map(|(silence, state)| SilenceView::of(request, snapshot, silences, silence, *state, &effects, &history))
         .collect();
 
     let hands_back = chosen.iter().all(|(silence, _)| silence.acknowledgement().is_some());

@@ -115,7 +115,9 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let repeated = (all.iter())
         .filter(|(silence, each)| state == State::Active && *each == State::Pending && silence.schedule().is_some())
         .take(REPEATED_MAX)
-        .map(|(silence, each)| SilenceView::of(request, snapshot, silence, *each, &effects, &LastSilenced::default()))
+        .map(|(silence, each)| {
+            SilenceView::of(request, snapshot, silences, silence, *each, &effects, &LastSilenced::default())
+        })
         .collect();
 
     all.retain(|(_, each)| *each == state);
@@ -138,7 +140,7 @@ pub async fn list_page(cx: &Context<'_>, silences: &Silences, decisions: &Reader
     let shown: Vec<SilenceView> = on_page
         .iter()
         .map(|(silence, state)| {
-            let mut view = SilenceView::of(request, snapshot, silence, *state, &effects, &history);
+            let mut view = SilenceView::of(request, snapshot, silences, silence, *state, &effects, &history);
             if effects.get(&silence.id).0 > 0 && ends_soon(request, silence) {
                 view.forecast = forecast.text(&silenced(snapshot, silence), forecast::latest_end(silence));
             }
@@ -192,7 +194,7 @@ pub async fn detail_page(
 
     let effects = Effects::of(snapshot);
     let history = LastSilenced::query(decisions, std::iter::once(&*silence)).await;
-    let view = SilenceView::of(request, snapshot, &silence, state, &effects, &history).alone(&silence);
+    let view = SilenceView::of(request, snapshot, silences, &silence, state, &effects, &history).alone(&silence);
 
     let mut alerts: Vec<&ShownAlert> = match state {
         State::Active => silenced(snapshot, &silence),

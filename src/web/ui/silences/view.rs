@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, HashMap};
 use super::last_silenced::LastSilenced;
 use crate::{
     alert::{Labels, matcher::Matcher},
-    state::silence::{self, Act, Silence, SilenceId, State},
+    state::silence::{self, Act, Silence, SilenceId, Silences, State},
     web::ui::{
         address::{UrlBuilder, escaped},
+        changes::saving,
         html::{Html, Icon, Linked, Shown, bdi, cut, html, matcher_of, number, shown_text},
         request::PageRequest,
         severities::SeverityCounts,
@@ -83,6 +84,7 @@ impl SilenceView {
     pub fn of(
         request: &PageRequest,
         snapshot: &Snapshot,
+        silences: &Silences,
         silence: &Silence,
         state: State,
         effects: &Effects,
@@ -125,7 +127,7 @@ impl SilenceView {
                 bdi(&silence.created_by)
             },
             made: html!("{}{}", last_change(silence), request.time.short(silence.updated_at)),
-            time: timing(&request.time, silence, state),
+            time: timing(&request.time, silences, silence, state),
             left: (state == State::Active && !is_acknowledged).then(|| left(&request.time, silence)),
             edit: link("/edit", editable && !is_over),
             extend: button("/extend", editable && state == State::Active && !is_acknowledged),
@@ -184,7 +186,7 @@ fn left(time: &LocalTime, silence: &Silence) -> (i64, bool) {
     (rest.saturating_mul(100) / whole, silence.ends_at - time.now <= SOON)
 }
 
-fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
+fn timing(time: &LocalTime, silences: &Silences, silence: &Silence, state: State) -> Html {
     if let (State::Pending, Some((schedule, _))) = (state, silence.schedule()) {
         let wait = time.until(silence.starts_at);
         let start = time.short(silence.starts_at);
@@ -199,7 +201,9 @@ fn timing(time: &LocalTime, silence: &Silence, state: State) -> Html {
             time.short(forecast::latest_end(silence))
         ),
         State::Active => {
-            let schedule = silence.schedule().map(|(schedule, _)| schedule).or_else(|| silence.former_schedule());
+            // A plain silence's comment can read like a schedule, but only a series has a next window.
+            let running = || saving::next_window(silences, silence).and(silence.former_schedule());
+            let schedule = silence.schedule().map(|(schedule, _)| schedule).or_else(running);
             let series = schedule.map(|it| html!("a window of the series <b>{}</b><br>", Shown(&it.describe())));
             html!("{}ends in <b>{}</b>, {}", series, time.until(silence.ends_at), time.short(silence.ends_at))
         }

@@ -35,6 +35,7 @@ pub(super) fn find(
     peers: &PeerFailures,
     groups: &mut [Group],
     alerts: &[ShownAlert],
+    now: Time,
 ) -> Vec<FailingReceiver> {
     let mut deliveries = dispatcher.failing_deliveries();
     let tried_here: HashSet<&LogKey> =
@@ -44,7 +45,7 @@ pub(super) fn find(
 
     deliveries.append(&mut of_peers);
     let known: HashSet<&LogKey> = deliveries.iter().map(|(key, _)| key).collect();
-    let mut overdue = reported_waits(dispatcher, groups, alerts);
+    let mut overdue = reported_waits(dispatcher, groups, alerts, now);
     overdue.retain(|(key, _)| !known.contains(key));
 
     deliveries.append(&mut overdue);
@@ -98,7 +99,12 @@ pub(super) fn find(
 
 /// Returns the deliveries that were due when a `NotificationUndelivered` among `alerts` was raised for their
 /// integration, and still are. A request that hangs has no failed attempt, but all nodes have that alert.
-fn reported_waits(dispatcher: &Dispatcher, groups: &[Group], alerts: &[ShownAlert]) -> Vec<(LogKey, DeliveryStatus)> {
+fn reported_waits(
+    dispatcher: &Dispatcher,
+    groups: &[Group],
+    alerts: &[ShownAlert],
+    now: Time,
+) -> Vec<(LogKey, DeliveryStatus)> {
     let mut reported = HashMap::new();
     for alarm in alerts.iter().filter(|alert| alert.name() == UNDELIVERED_ALERT) {
         let label = |name| alarm.labels().get(name).unwrap_or_default();
@@ -110,16 +116,38 @@ fn reported_waits(dispatcher: &Dispatcher, groups: &[Group], alerts: &[ShownAler
     }
 
     let mut waits = Vec::new();
-    for Group { info, .. } in groups {
+    for group in groups {
+        let info = &group.info;
         let Some(alarms) = reported.get(&*info.receiver.name) else { continue };
         for (log, status) in dispatcher.log_entries(info).into_iter().zip(dispatcher.integration_statuses(info)) {
-            let Some((alarm, delivery)) = alarms.get(status.kind).zip(status.delivery) else { continue };
+            let Some(alarm) = alarms.get(status.kind).filter(|alarm| may_mean(alarm, &log.key)) else { continue };
+
+            // After a restart there is no delivery until the alerts are posted again.
+            let members = || group.members.iter().filter_map(|at| alerts.get(*at));
+            let is_lacking = |alert: &ShownAlert| {
+                group.state(alert) == AlertState::Active
+                    && alert.unconfirmed_until.is_some()
+                    && alert.notified_at(log.entry.as_deref(), now).is_none()
+            };
+            let since = alarm.starts_at;
+            let restored = DeliveryStatus { since, failures: 0, error: None, next_try: None, is_running: false };
+
+            let Some(delivery) = status.delivery.or_else(|| members().any(is_lacking).then_some(restored)) else {
+                continue;
+            };
             if delivery.since <= alarm.starts_at + ON_TIME {
                 waits.push((log.key, DeliveryStatus { error: cause_of(alarm), ..delivery }));
             }
         }
     }
     waits
+}
+
+/// Whether `alarm` can be about the integration of `key`. Its labels name only the kind, and its cause also the index.
+fn may_mean(alarm: &ShownAlert, key: &LogKey) -> bool {
+    let alert = alarm.entry.lock();
+    let named = alert.annotations.get("cause").and_then(|cause| cause.split_once("]: "));
+    named.is_none_or(|(name, _)| name.ends_with(&format!("[{}", key.index)))
 }
 
 /// Returns the error that the `NotificationUndelivered` alert `alarm` reports, without the integration's name in front.

@@ -145,7 +145,7 @@ impl Snapshot {
 
         snapshot.find_silences(&sources.silences);
         snapshot.failing =
-            failing::find(&sources.dispatcher, &sources.peer_failures, &mut snapshot.groups, &snapshot.alerts);
+            failing::find(&sources.dispatcher, &sources.peer_failures, &mut snapshot.groups, &snapshot.alerts, now);
         snapshot.waiting = restored::find(&sources.dispatcher, &snapshot.groups, &snapshot.alerts, now);
 
         let is_counted =
