@@ -73,17 +73,22 @@ const ORDERS: &[(&str, &str)] = &[
     ),
     (
         "carillonctl/configuration",
-        "note explain heartbeats pagers lint search loading origins own_functions template_check payload_quotes \
+        "note explain heartbeats pagers lint loading origins own_functions template_check payload_quotes \
          unusable check_config config_show join migrate routes template",
     ),
-    ("carillonctl/configuration/join", "findings part team candidates overlap routing templates"),
-    ("carillonctl/configuration/search", "space expressions inhibitions"),
+    (
+        "carillonctl/configuration/join",
+        "findings part places files joined layout team_label fallback inhibition templates write",
+    ),
     (
         "carillonctl/configuration/lint",
         "findings matchers bypassed contradiction earlier_routes fallback grouping missed_hours rules",
     ),
     ("carillonctl/rehearsing", "wording rendered settings destinations renames effects unsendable preview diff test"),
-    ("carillonctl/rehearsing/diff", "explanations hours pagers compare derived fallbacks sides"),
+    (
+        "carillonctl/rehearsing/diff",
+        "space expressions inhibitions explanations hours pagers compare derived fallbacks sides",
+    ),
     ("carillonctl/rehearsing/test", "file timeline results junit narrow judge"),
     ("carillonctl/past", "period near_matches why timeline report replay"),
     ("carillonctl/past/replay", "episodes relabel prometheus played comparison"),
