@@ -211,7 +211,7 @@ impl Window<'_> {
     }
 
     fn call(&self, method: &str, path: &str, body: &Value) -> Value {
-        self.try_call(method, path, body).unwrap_or_else(|error| panic!("{method} {path} {body}: {}", error["message"]))
+        self.try_call(method, path, body).unwrap_or_else(|error| panic!("{method} {path} {body}: {error}"))
     }
 
     fn try_devtools(&self, command: &str, params: &Value) -> Result<Value, Value> {
@@ -467,6 +467,8 @@ impl Window<'_> {
 
     pub fn clear(&self, css: &str) {
         let element = self.see(css);
+        // WebKit refuses a field that is under a sticky bar, and does not scroll to it.
+        self.run("document.querySelector(arguments[0]).scrollIntoView({block: 'center'})", &[json!(css)]);
         self.call("POST", &format!("/element/{}/clear", element.id), &json!({}));
     }
 
