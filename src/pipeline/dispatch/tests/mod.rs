@@ -4,6 +4,7 @@ mod convergence;
 mod delivery;
 mod fallback;
 mod fixtures;
+mod isolation;
 mod lifecycle;
 mod memory;
 mod moved_alerts;
