@@ -35,10 +35,10 @@ const FILES: [(&str, &str); 5] = [
     ("stages", "mute content between_flushes"),
     (
         "delivery",
-        "memory building_room attempt next_attempt state episodes refusals failed_first_attempts queue pending permit \
+        "building_room attempt next_attempt state episodes refusals failed_first_attempts queue pending permit \
          wait send",
     ),
-    ("dispatch", "admission catch_up undelivered flush attempt runner"),
+    ("dispatch", "catch_up undelivered flush attempt runner"),
 ];
 
 /// The modules of a folder, each importing only from those before it. Names joined by `|` do not import each other.

@@ -134,8 +134,8 @@ mod tests {
     #[test]
     fn flags_win_over_the_share_and_zero_is_no_limit() {
         let of = |flags: &str, available| Memory::of(&Options::of_line(flags).unwrap(), available);
-        assert_eq!(of("", Some(256 << 20)), Memory { plan: MemoryPlan { alerts: 64 << 20 }, body: 32 << 20 });
-        assert_eq!(of("", Some(1 << 30)), Memory { plan: MemoryPlan { alerts: 256 << 20 }, body: 128 << 20 });
+        assert_eq!(of("", Some(384 << 20)), Memory { plan: MemoryPlan { alerts: 64 << 20 }, body: 32 << 20 });
+        assert_eq!(of("", Some(1536 << 20)), Memory { plan: MemoryPlan { alerts: 256 << 20 }, body: 128 << 20 });
         assert_eq!(
             of("--alerts.max-memory=0", Some(256 << 20)),
             Memory { plan: MemoryPlan { alerts: usize::MAX }, body: 256 << 20 }

@@ -192,10 +192,6 @@ impl Node {
 
 fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external_url: &str) -> DispatcherParts {
     let env = &opened.env;
-    // Attempts may use a third of the descriptors, so three times their memory-based limit is passed on.
-    let files_in_budget = (env.memory.plan.attempts() as u64).saturating_mul(3);
-    let open_files_max = env.machine.open_files_max.unwrap_or(u64::MAX).min(files_in_budget);
-
     DispatcherParts {
         clock: env.clock.clone(),
         random: env.machine.random.clone(),
@@ -204,7 +200,7 @@ fn dispatcher_parts(opened: &Opened, telemetry: &Telemetry, peer: Peer, external
         silences: Arc::clone(&opened.state.silences),
         peer,
         alerts: Arc::clone(&opened.state.alerts),
-        open_files_max: Some(open_files_max),
+        open_files_max: env.machine.open_files_max,
         decisions: opened.decisions.clone(),
         events: telemetry.events.clone(),
         tracer: env.machine.tracer.clone(),

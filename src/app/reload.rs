@@ -79,6 +79,12 @@ pub(super) struct Planner {
     metrics: Arc<Metrics>,
 }
 
+/// Returns how many connections to receivers may stay open while they are idle. They get an eighth of the descriptors.
+fn idle_connections_max(env: &Env) -> usize {
+    let eighth = env.machine.open_files_max.and_then(|max| usize::try_from(max / 8).ok());
+    env.memory.plan.idle_connections().min(eighth.unwrap_or(usize::MAX))
+}
+
 impl Planner {
     pub fn new(env: &Env, telemetry: &Telemetry) -> Self {
         let Env { options, clock, machine, metrics, .. } = env;
@@ -99,7 +105,7 @@ impl Planner {
             machine: machine.clone(),
             pacers: env.pacers.clone(),
             kept_mails: env.kept_mails.clone(),
-            idle_places: Arc::new(Semaphore::new(env.memory.plan.idle_connections())),
+            idle_places: Arc::new(Semaphore::new(idle_connections_max(env))),
             metrics: Arc::clone(metrics),
         }
     }

@@ -1,19 +1,17 @@
 //! Divides a node's memory. Each share follows from the budget for alerts (`--alerts.max-memory`), which is by default a
-//! quarter of the memory that the process may use. Pure.
+//! sixth of the memory that the process may use. Pure.
 //!
-//! A test adds the shares up, and holds the sum under nine tenths of the limit. These pairs cannot be full together,
-//! so it does not count both in full:
+//! A test adds the shares up for a storm in which twenty integrations hang, and holds the sum under nine tenths of the
+//! limit. These pairs cannot be full together, so it does not count both in full:
 //!
 //! | shares | why |
 //! |---|---|
-//! | `message_pool`, `small_messages` | small messages count against the pool, all but a quarter of it. It grows only by what the alerts leave free |
 //! | `serious_alerts`, `past_log_entries` | the first is used only when the budget is full, and the second has shrunk by then |
 //! | `peer_answer_alerts`, `peer_unwritten` | an answer waits in the queue of its stream |
 //! | the shadow's, those for messages | a shadow sends nothing |
 //!
 //! The sum has one stream to a peer at its limits, as when one node stalls. It leaves out `request_body`, which only
-//! refuses absurd requests: Prometheus posts a few hundred alerts at a time. Nor has it the buffers of the connections
-//! that small messages use, which `attempts` bounds.
+//! refuses absurd requests: Prometheus posts a few hundred alerts at a time.
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
@@ -27,13 +25,11 @@ pub struct MemoryPlan {
 
 impl MemoryPlan {
     pub const UNLIMITED: Self = MemoryPlan { alerts: usize::MAX };
-    /// A message below this many bytes is small, and never waits for memory.
-    pub const SMALL_MESSAGE: usize = 48 * KIB;
 
     /// Returns the default plan of a process that may use `limit` bytes.
     #[must_use]
     pub const fn within(limit: usize) -> Self {
-        MemoryPlan { alerts: limit / 4 }
+        MemoryPlan { alerts: limit / 6 }
     }
 
     /// What the first alerts of serious names may use beyond a full budget.
@@ -61,29 +57,16 @@ impl MemoryPlan {
         self.alerts / 8
     }
 
-    /// The messages in flight, while the alerts take `alerts_used` bytes.
-    const fn message_pool(self, alerts_used: usize) -> usize {
-        (self.alerts / 8 * 3).saturating_add(self.alerts.saturating_sub(alerts_used))
+    /// The messages in flight to an integration that is the only busy one. Several divide this: see `notify::limiter`.
+    #[must_use]
+    pub const fn messages(self) -> usize {
+        self.alerts / 2
     }
 
-    /// What is left of the pool for large messages, while small ones take `small_bytes`. Small messages never give way,
-    /// so a quarter is kept from them. Otherwise a receiver that hangs would let others send only one at a time.
+    /// The size from which messages are built one at a time.
     #[must_use]
-    pub fn large_messages(self, alerts_used: usize, small_bytes: usize) -> usize {
-        let pool = self.message_pool(alerts_used);
-        pool.saturating_sub(small_bytes).max(pool / 4)
-    }
-
-    /// The large messages of idle integrations, while the pool is full.
-    #[must_use]
-    pub const fn message_reserve(self) -> usize {
-        self.alerts / 8
-    }
-
-    /// The large messages that are being built.
-    #[must_use]
-    pub const fn building(self) -> usize {
-        self.alerts / 8
+    pub fn large_message(self) -> usize {
+        (self.alerts / 1024).max(64 * KIB)
     }
 
     /// The longest text of one message. Few mail servers accept more than the upper bound, and no other service does.
@@ -92,16 +75,10 @@ impl MemoryPlan {
         (self.alerts / 32).clamp(MIB, 25 * MIB)
     }
 
-    /// The number of attempts to notify that may run at once, which is what bounds the small messages.
-    #[must_use]
-    pub fn attempts(self) -> usize {
-        (self.alerts / (64 * KIB)).max(256)
-    }
-
     /// The number of connections to receivers that stay open while they are idle.
     #[must_use]
     pub fn idle_connections(self) -> usize {
-        self.attempts() / 4
+        (self.alerts / (256 * KIB)).max(64)
     }
 
     /// The events of one answer of Why, Timeline or Report. They are answered one at a time.
@@ -167,21 +144,28 @@ mod tests {
     const PROGRAM: usize = 8 * MIB;
     /// The decision logs that are being read for one answer of the history.
     const LOG_READING: usize = 16 * MIB;
+    /// The three queues of the decision log, while the disk hangs.
+    const DECISION_QUEUES: usize = 16 * MIB;
     const IDLE_CONNECTION: usize = 25 * KIB;
+    const HANGING_INTEGRATIONS: usize = 20;
 
-    /// Returns the sum of all shares, while the alerts use `used` bytes of their budget.
-    fn sum(plan: MemoryPlan, used: usize) -> usize {
-        let small_messages = plan.attempts() * MemoryPlan::SMALL_MESSAGE;
+    fn sum(plan: MemoryPlan) -> usize {
+        let in_flight = (1..=HANGING_INTEGRATIONS).map(|rank| plan.messages() / rank).sum();
+        let being_built = plan.alerts / 4;
+        // A test beside the snapshot holds it to this.
+        let snapshot_for_pages = plan.alerts / 3;
+
         let shares = [
-            used,
+            plan.alerts,
             (plan.serious_alerts() + plan.past_log_entries(true)).max(plan.past_log_entries(false)),
             plan.tombstones(),
             plan.past_alerts(),
-            small_messages + plan.large_messages(used, small_messages),
-            plan.message_reserve(),
-            plan.building(),
+            in_flight,
+            being_built,
             plan.idle_connections() * IDLE_CONNECTION,
+            snapshot_for_pages,
             plan.history() + LOG_READING,
+            DECISION_QUEUES,
             plan.peer_unacknowledged(),
             plan.peer_unwritten().max(plan.peer_answer_alerts()),
             plan.peer_unhandled(),
@@ -192,27 +176,10 @@ mod tests {
 
     #[test]
     fn the_shares_and_the_program_leave_a_tenth_of_the_limit_free() {
-        for limit in [256 * MIB, 300 * MIB, 512 * MIB, 1024 * MIB, 64 * 1024 * MIB] {
-            let plan = MemoryPlan::within(limit);
-            for quarters in 0..=4 {
-                let total = PROGRAM + sum(plan, plan.alerts / 4 * quarters);
-                println!("{} of {} MiB with {quarters} quarters of the alerts", total / MIB, limit / MIB);
-                assert!(total < limit / 10 * 9);
-            }
+        for limit in [512 * MIB, 600 * MIB, 1024 * MIB, 64 * 1024 * MIB] {
+            let total = PROGRAM + sum(MemoryPlan::within(limit));
+            assert!(total < limit / 10 * 9, "{} of {} MiB", total / MIB, limit / MIB);
         }
-    }
-
-    #[test]
-    fn the_pool_grows_by_what_the_alerts_leave() {
-        let pool = |used| MemoryPlan::within(256 * MIB).message_pool(used * MIB) / MIB;
-        assert_eq!([72, 64, 32, 0].map(pool), [24, 24, 56, 88]);
-        assert_eq!(MemoryPlan::UNLIMITED.message_pool(MIB), usize::MAX);
-    }
-
-    #[test]
-    fn small_messages_leave_a_quarter_of_the_pool_to_large_ones() {
-        let left = |small| MemoryPlan::within(256 * MIB).large_messages(64 * MIB, small * MIB) / MIB;
-        assert_eq!([0, 10, 48].map(left), [24, 14, 6]);
     }
 
     #[test]

@@ -400,14 +400,14 @@ impl Server {
         if body.is_some() {
             headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         }
-        let body = body.map(|body| Bytes::from(body.to_string()));
+        let body = body.map(ToString::to_string);
 
         let left = self.deadline.saturating_duration_since(self.clock.monotonic());
         let request = Request {
             method: method.clone(),
             url,
             headers,
-            body: body.unwrap_or_default(),
+            body: body.unwrap_or_default().into(),
             timeout: Some(left),
             body_wanted: true,
         };

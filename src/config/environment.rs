@@ -334,6 +334,10 @@ impl Notifier for Hiding {
         self.0.has_forms()
     }
 
+    fn has_unbounded_body(&self) -> bool {
+        self.0.has_unbounded_body()
+    }
+
     fn is_paced(&self) -> bool {
         self.0.is_paced()
     }

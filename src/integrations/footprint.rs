@@ -1,11 +1,10 @@
-//! Measures the memory that a large message holds while it waits for its receiver, and keeps its building within a
-//! limited room.
+//! Builds a large message in its turn, and keeps no template data while it waits for its receiver.
 //!
-//! The pipeline runs the attempt of a large message in [`measure`]. The attempt says when it [`builds`], and what it
-//! then [`sends`]. For any other attempt these calls do nothing.
+//! The pipeline runs the request of a large message [`in_turns`]. The request needs its turn until it [`sends`], and
+//! again when it [`builds`] another message. For any other request these calls do nothing.
 //!
-//! An attempt computes only while it is polled, so it holds the room for one poll at a time. Whatever it waits for,
-//! such as a secret file or a token, it holds neither the room nor its template data meanwhile.
+//! A request computes only while it is polled, so it has the turn for one poll at a time. Whatever it waits for, such
+//! as a secret file or a token, it holds neither the turn nor its template data meanwhile.
 
 use std::{
     future::poll_fn,
@@ -21,18 +20,13 @@ tokio::task_local! {
     static FOOTPRINT: Arc<Mutex<Footprint>>;
 }
 
-#[derive(Default)]
 struct Footprint {
-    /// Whether the next poll needs the room.
+    /// Whether the next poll needs the turn.
     is_building: bool,
-    /// The bytes that stay beside each request, such as the list of the group's alerts.
-    kept: usize,
-    /// The bytes of the request that has begun in this poll.
-    request: Option<usize>,
     scratch: Vec<Weak<dyn Clear>>,
 }
 
-/// A lazily built value that a measured attempt drops whenever it waits. It is built again if it is needed again.
+/// A lazily built value that a large message's request drops whenever it waits. It is built again when needed.
 pub(super) struct Scratch<T>(Arc<Mutex<Option<Arc<T>>>>);
 
 trait Clear: Send + Sync {
@@ -66,70 +60,49 @@ impl<T: Send + Sync + 'static> Scratch<T> {
     }
 }
 
-/// Runs `attempt`. While it builds, each poll waits for `enter_room`, and holds what that returns. Whenever a request
-/// has begun, `charge` gets the bytes that the attempt holds from then on.
-pub async fn measure<T, Entering: Future>(
-    attempt: impl Future<Output = T>,
-    enter_room: impl Fn() -> Entering,
-    mut charge: impl FnMut(usize),
-) -> T {
-    let footprint = Arc::<Mutex<Footprint>>::default();
-    let mut attempt = pin!(FOOTPRINT.scope(Arc::clone(&footprint), attempt));
+/// Runs `request`. While it builds, each poll holds the lock `turn`, and is followed by a call of `on_built`.
+pub async fn in_turns<F: Future>(request: F, turn: &tokio::sync::Mutex<()>, on_built: impl Fn()) -> F::Output {
+    let footprint = Arc::new(Mutex::new(Footprint { is_building: true, scratch: Vec::new() }));
+    let mut request = pin!(FOOTPRINT.scope(Arc::clone(&footprint), request));
 
     loop {
         let is_building = footprint.lock().is_building;
-        let room = if is_building { Some(enter_room().await) } else { None };
-        if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(attempt.as_mut().poll(cx))).await {
+        let turn = if is_building { Some(turn.lock().await) } else { None };
+        if let Poll::Ready(outcome) = poll_fn(|cx| Poll::Ready(request.as_mut().poll(cx))).await {
             return outcome;
         }
 
-        let held = footprint.lock().end_poll();
-        drop(room);
-        if let Some(bytes) = held {
-            charge(bytes);
+        for cell in footprint.lock().scratch.drain(..).filter_map(|cell| cell.upgrade()) {
+            cell.clear();
         }
+        if is_building {
+            on_built();
+        }
+        drop(turn);
 
         until_woken().await;
     }
 }
 
-/// Notes that the attempt keeps `bytes` until it ends.
-pub fn keeps(bytes: usize) {
-    update(|footprint| footprint.kept += bytes);
-}
-
-/// Waits for the room to build a message in. The attempt needs that room until it [`sends`].
-pub async fn builds() {
-    let is_measured = update(|footprint| footprint.is_building = true);
-    if is_measured {
+/// Waits for the turn to build a message. The request needs its turn until it [`sends`].
+pub(super) async fn builds() {
+    let takes_turns = update(|footprint| footprint.is_building = true);
+    if takes_turns {
         tokio::task::yield_now().await;
     }
 }
 
-/// Notes that the attempt has built a request of `bytes`, and now waits for its receiver.
-pub(super) fn sends(bytes: usize) {
-    update(|footprint| {
-        footprint.is_building = false;
-        footprint.request = Some(bytes);
-    });
+/// Notes that the request now waits for its receiver.
+pub(super) fn sends() {
+    update(|footprint| footprint.is_building = false);
 }
 
-impl Footprint {
-    /// Drops the template data. If a request has begun, returns the bytes that the attempt holds.
-    fn end_poll(&mut self) -> Option<usize> {
-        for cell in self.scratch.drain(..).filter_map(|cell| cell.upgrade()) {
-            cell.clear();
-        }
-        self.request.take().map(|bytes| self.kept + bytes)
-    }
-}
-
-/// Changes this task's footprint. Returns whether the task is measured.
+/// Changes this task's footprint. Returns whether the task builds in turns.
 fn update(change: impl FnOnce(&mut Footprint)) -> bool {
     FOOTPRINT.try_with(|footprint| change(&mut footprint.lock())).is_ok()
 }
 
-/// Returns at the task's next poll. The attempt has already said what is to wake the task.
+/// Returns at the task's next poll. The request has already said what is to wake the task.
 async fn until_woken() {
     let mut is_woken = false;
     poll_fn(|_| if mem::replace(&mut is_woken, true) { Poll::Ready(()) } else { Poll::Pending }).await;
@@ -140,65 +113,63 @@ mod tests {
     use std::{cell::Cell, time::Duration};
 
     use futures_util::FutureExt as _;
-    use tokio::{sync::Semaphore, time::sleep};
+    use tokio::time::sleep;
 
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test(start_paused = true)]
-    async fn an_attempt_holds_the_room_only_while_it_computes_its_message() {
-        let room = Semaphore::new(1);
-        let attempt = async {
-            let mut held = vec![room.available_permits() == 0];
-            builds().await;
-            held.push(room.available_permits() == 0);
+    async fn a_request_has_the_turn_only_while_it_computes_its_message() {
+        let turn = tokio::sync::Mutex::new(());
+        let is_taken = || turn.try_lock().is_err();
+        let request = async {
+            let mut held = vec![is_taken()];
             // A slow secret file.
             sleep(2 * SECOND).await;
-            held.push(room.available_permits() == 0);
-            sends(1);
+            held.push(is_taken());
+            sends();
             sleep(SECOND).await;
-            held.push(room.available_permits() == 0);
+            held.push(is_taken());
+            builds().await;
+            held.push(is_taken());
             held
         };
         let meanwhile = async {
             sleep(SECOND).await;
-            room.available_permits()
+            is_taken()
         };
 
-        let (held, free_meanwhile) = tokio::join!(measure(attempt, || room.acquire(), |_| {}), meanwhile);
-        assert_eq!(held, [false, true, true, false]);
-        assert_eq!(free_meanwhile, 1);
+        let (held, is_taken_meanwhile) = tokio::join!(in_turns(request, &turn, || {}), meanwhile);
+        assert_eq!((held, is_taken_meanwhile), (vec![true, true, false, true], false));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn each_request_is_charged_with_what_is_kept_and_its_template_data_is_dropped() {
+    async fn template_data_is_dropped_whenever_the_request_waits() {
         let built = Cell::new(0);
         let scratch = Scratch::default();
-        let attempt = async {
-            keeps(100);
-            for bytes in [20, 3] {
+        let request = async {
+            for _ in 0..2 {
                 builds().await;
                 for _ in 0..2 {
                     scratch.get_or_init(|| built.set(built.get() + 1));
                 }
-                sends(bytes);
+                sends();
                 sleep(SECOND).await;
                 assert!(scratch.0.lock().is_none());
             }
         };
 
-        let mut charges = Vec::new();
-        measure(attempt, || async {}, |bytes| charges.push(bytes)).await;
-        assert_eq!((charges, built.get()), (vec![120, 103], 2));
+        in_turns(request, &tokio::sync::Mutex::new(()), || {}).await;
+        assert_eq!(built.get(), 2);
     }
 
     #[test]
-    fn an_attempt_that_is_not_measured_neither_waits_nor_builds_twice() {
+    fn a_small_request_neither_waits_nor_builds_twice() {
         let scratch = Scratch::default();
         assert_eq!(builds().now_or_never(), Some(()));
         scratch.get_or_init(|| 1);
-        sends(1);
+        sends();
         assert_eq!(*scratch.get_or_init(|| 2), 1);
     }
 }

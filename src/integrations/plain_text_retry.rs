@@ -79,6 +79,10 @@ impl Notifier for PlainTextRetry {
         Box::pin(self.deliver(notification))
     }
 
+    fn has_unbounded_body(&self) -> bool {
+        self.notifier.has_unbounded_body()
+    }
+
     fn is_paced(&self) -> bool {
         self.notifier.is_paced()
     }

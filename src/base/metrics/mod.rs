@@ -35,7 +35,7 @@ pub const FAILURE_REASONS: [&str; 13] = [
 ];
 
 /// The values of the label `limit` in `alertmanager_limit_reached_total`.
-const LIMITS: [&str; 15] = [
+const LIMITS: [&str; 14] = [
     "claims",
     "decision_runs",
     "decision_size",
@@ -43,7 +43,6 @@ const LIMITS: [&str; 15] = [
     "kept_mails",
     "live_pages",
     "log",
-    "messages",
     "nflog",
     "outbox",
     "recent_firings",

@@ -79,7 +79,7 @@ pub(super) const FLAGS: &[Flag] = &[
         "alerts.max-memory",
         Text,
         "",
-        "Memory for alerts and their groups, such as 512MB; above it, alerts of the alertname that uses the most memory are dropped. By default a quarter of the cgroup's limit or of the machine; 0: no limit.",
+        "Memory for alerts and their groups, such as 512MB; above it, alerts of the alertname that uses the most memory are dropped. By default a sixth of the cgroup's limit or of the machine; 0: no limit.",
     ),
     flag("dispatch.maintenance-interval", Duration, "30s", "Time between releases of unused dispatcher memory."),
     flag(

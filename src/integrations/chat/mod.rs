@@ -152,7 +152,7 @@ impl Chat {
         }
 
         // A part is short, and may leave with the request of another attempt.
-        footprint::sends(0);
+        footprint::sends();
         let destination = self.destination(notification).await?;
         let thread = match self.pacer(&destination) {
             Some(pacer) => {

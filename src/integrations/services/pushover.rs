@@ -23,7 +23,7 @@ use crate::{
         registry::default_template,
     },
     net::{
-        http_client::Request,
+        http_client::{Body, Request},
         settings::{
             at_most_one, exactly_one,
             http::Http,
@@ -130,7 +130,7 @@ impl Pushover {
             method: Method::POST,
             url: format!("{URL}?{query}"),
             headers,
-            body: bytes::Bytes::new(),
+            body: Body::default(),
             timeout: None,
             body_wanted: false,
         }

@@ -5,12 +5,11 @@ use std::fmt;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Request, Response, Uri, Version, header::USER_AGENT};
-use http_body_util::Full;
 use hyper::body::Incoming;
 use tokio::sync::Mutex;
 
 use super::{
-    ClientOptions,
+    Body, ClientOptions,
     client::connection_failure,
     connect::{Connector, Dials},
     dial::Dialer,
@@ -94,7 +93,7 @@ impl Channel {
         let scheme = if self.target.https { "https" } else { "http" };
         let uri = Uri::builder().scheme(scheme).authority(self.target.authority.as_str()).path_and_query(path);
 
-        let mut request = Request::new(Full::new(body));
+        let mut request = Request::new(Body::from(body).pieces());
         *request.method_mut() = Method::POST;
         *request.uri_mut() = uri.build().map_err(|_| Failure::new(ErrorKind::Url, "invalid URL"))?;
         *request.version_mut() = Version::HTTP_2;

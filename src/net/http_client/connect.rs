@@ -14,7 +14,7 @@ use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 use prometheus::IntCounter;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufWriter, ReadBuf},
     net::TcpStream,
 };
 
@@ -33,6 +33,8 @@ use crate::net::tls::{self, ServerName, alpn};
 
 /// The maximum size of a proxy's response to CONNECT.
 const PROXY_ANSWER_BYTES_MAX: usize = 16 << 10;
+/// An HTTP/1 request of up to this size is written as one TLS record.
+const GATHERED_BYTES: usize = 4 << 10;
 
 /// A byte stream over TCP, TLS, or TLS within TLS.
 pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -107,7 +109,13 @@ impl Connector {
         }
 
         let stream = handshake(&required(tls)?.config, &self.tls.name_for(&target.host)?, io, progress).await?;
-        Ok(Connection { http2: stream.is_http2(), io: Box::new(stream), unanswered })
+        if stream.is_http2() {
+            return Ok(Connection { io: Box::new(stream), http2: true, unanswered });
+        }
+
+        // TLS has no vectored writes, and `BufWriter` adds them. Without them hyper would copy each body into a buffer
+        // that never shrinks, even while the connection is idle.
+        Ok(Connection { io: Box::new(BufWriter::with_capacity(GATHERED_BYTES, stream)), http2: false, unanswered })
     }
 
     async fn connect_via_proxy(

@@ -3,11 +3,11 @@
 //!
 //! *Connecting* is everything before the message's first byte: the DNS lookup, TCP, a proxy, TLS, the SMTP dialogue,
 //! and requests for a token. The request marks those steps with a [`Preparation`]. The caller observes them through
-//! [`Connecting`], and pauses the request with a [`Hold`].
+//! [`Connecting`], and pauses the request with a [`Hold`]. It also learns whether the request uses TLS.
 
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
@@ -24,11 +24,20 @@ pub(crate) struct Connecting(Arc<Shared>);
 #[derive(Debug, Default)]
 struct Shared {
     is_patient: bool,
+    tls_use: Arc<TlsUse>,
     preparations: AtomicUsize,
     /// A lock that the HTTP or SMTP request must acquire before it writes the notification. The code that started the
     /// request can pause it by keeping this locked.
     gate: Arc<Mutex<()>>,
     at_gate: Notify,
+}
+
+/// Whether the requests of one integration have used TLS. Its settings do not always tell, because a URL may be a
+/// template or in a file.
+#[derive(Debug, Default)]
+pub(crate) struct TlsUse {
+    with: AtomicBool,
+    without: AtomicBool,
 }
 
 /// A guard that pauses a request once it has connected: the request does not write its notification until the guard is
@@ -44,9 +53,9 @@ pub(crate) struct Preparation(Option<Connecting>);
 impl Connecting {
     /// Creates a handle that shows whether one request to a receiver is still connecting. With `is_patient`, the
     /// request gets a longer connect timeout. Set it if a cluster peer may send the notification while this node still
-    /// connects.
-    pub fn new(is_patient: bool) -> Self {
-        Connecting(Arc::new(Shared { is_patient, ..Shared::default() }))
+    /// connects. The request records in `tls_use` how it connects.
+    pub fn new(is_patient: bool, tls_use: Arc<TlsUse>) -> Self {
+        Connecting(Arc::new(Shared { is_patient, tls_use, ..Shared::default() }))
     }
 
     pub fn watch<F: Future>(&self, request: F) -> impl Future<Output = F::Output> {
@@ -73,6 +82,22 @@ impl Connecting {
 
 pub(super) fn is_patient() -> bool {
     WATCHED.try_with(|request| request.0.is_patient).unwrap_or(false)
+}
+
+impl TlsUse {
+    /// Records whether the current task's request is about to use TLS.
+    pub fn note(uses_tls: bool) {
+        let _ = WATCHED.try_with(|request| {
+            let TlsUse { with, without } = &*request.0.tls_use;
+            let seen = if uses_tls { with } else { without };
+            seen.store(true, Ordering::Relaxed);
+        });
+    }
+
+    /// Whether the next request has to be expected to use TLS, which is so unless all so far went without.
+    pub fn is_expected(&self) -> bool {
+        self.with.load(Ordering::Relaxed) || !self.without.load(Ordering::Relaxed)
+    }
 }
 
 impl Preparation {
@@ -120,6 +145,27 @@ mod tests {
     use tokio::time::{sleep, timeout};
 
     use super::*;
+    use crate::net::{
+        http_client::tests::support::{Answer, Authority, Server, client, plain, post, server_config},
+        settings::HttpConfig,
+    };
+
+    #[tokio::test]
+    async fn tls_is_expected_unless_all_requests_so_far_went_without() {
+        let authority = Authority::new();
+        let tls = server_config(&authority.identity("127.0.0.1"), None);
+        let encrypted = Server::with_tls(Some(tls), |_| Answer::ok()).await.https_url("/");
+        let open = Server::start(|_| Answer::ok()).await.url("/");
+        let client = client(&HttpConfig { tls: authority.tls(), ..plain() });
+
+        let tls_use = Arc::<TlsUse>::default();
+        let mut expected = vec![tls_use.is_expected()];
+        for url in [&open, &encrypted, &open] {
+            Connecting::new(false, Arc::clone(&tls_use)).watch(client.send(post(url.clone()))).await.unwrap();
+            expected.push(tls_use.is_expected());
+        }
+        assert_eq!(expected, [true, false, true, true]);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_hold_stops_the_message_and_not_the_request_for_its_token() {

@@ -3,9 +3,8 @@
 use std::{collections::HashMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use futures_util::{
-    FutureExt, StreamExt,
-    future::{BoxFuture, Shared},
-    stream::FuturesUnordered,
+    FutureExt,
+    future::{BoxFuture, Shared, select_all},
 };
 use parking_lot::{Mutex, MutexGuard};
 use tokio::{
@@ -24,6 +23,10 @@ use crate::base::clock::Clock;
 const LOOKUP_AGE_MAX: Duration = Duration::from_mins(1);
 /// How long a TCP connection attempt runs before the host's next IP address is tried in parallel.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(300);
+/// The number of TCP connection attempts that one dial runs at once. Each takes a file descriptor.
+const RACING_MAX: usize = 2;
+/// How long the later of two TCP connection attempts runs before it gives way to the host's next IP address.
+const GIVES_WAY_AFTER: Duration = Duration::from_secs(1);
 /// The maximum number of addresses of one host name that are tried.
 const ADDRESSES_MAX: usize = 8;
 /// Interval of TCP keepalive probes.
@@ -97,7 +100,7 @@ impl Dialer {
 
         let failed =
             |(address, error)| (DialFailure::of(&error), format!("dial tcp {address}: connect: {}", io_text(&error)));
-        race(&addresses).await.map_err(failed)
+        race(&addresses, connect).await.map_err(failed)
     }
 
     /// Returns the IP addresses of `host`. If an earlier connection attempt left a recent DNS lookup unused, waits for
@@ -155,25 +158,34 @@ fn interleave_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
 
 /// Connects to `addresses` with staggered starts, and returns the first connection that succeeds. If all fail, returns
 /// the first error.
-async fn race(addresses: &[SocketAddr]) -> Result<TcpStream, (SocketAddr, io::Error)> {
+async fn race<T, F>(addresses: &[SocketAddr], connect: impl Fn(SocketAddr) -> F) -> Result<T, (SocketAddr, io::Error)>
+where
+    F: Future<Output = Result<T, (SocketAddr, io::Error)>>,
+{
     let mut waiting = addresses.iter().copied();
-    let mut running = FuturesUnordered::new();
+    let mut running = Vec::new();
     let mut first_error = None;
-    running.extend(waiting.next().map(connect));
 
     loop {
-        let more = waiting.len() > 0;
-        tokio::select! {
+        running.extend(waiting.next().map(|address| Box::pin(connect(address))));
+        if running.is_empty() {
+            break;
+        }
+
+        let pause = if running.len() < RACING_MAX { NEXT_ADDRESS_AFTER } else { GIVES_WAY_AFTER };
+        let done = tokio::select! {
             biased;
-            done = running.next() => match done {
-                Some(Ok(stream)) => return Ok(stream),
-                Some(Err(failed)) => {
-                    first_error.get_or_insert(failed);
-                    running.extend(waiting.next().map(connect));
-                }
-                None => break,
-            },
-            () = tokio::time::sleep(NEXT_ADDRESS_AFTER), if more => running.extend(waiting.next().map(connect)),
+            (outcome, index, _) = select_all(&mut running) => Some((outcome, index)),
+            () = tokio::time::sleep(pause), if waiting.len() > 0 => None,
+        };
+
+        match done {
+            Some((Ok(stream), _)) => return Ok(stream),
+            Some((Err(failed), index)) => {
+                first_error.get_or_insert(failed);
+                drop(running.remove(index));
+            }
+            None => running.truncate(RACING_MAX - 1),
         }
     }
 
@@ -223,8 +235,28 @@ mod tests {
     async fn a_refused_address_is_followed_by_the_next() {
         let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addresses = [closed_port().await, open.local_addr().unwrap()];
-        let stream = race(&addresses).await.unwrap();
+        let stream = race(&addresses, connect).await.unwrap();
         assert_eq!(stream.peer_addr().unwrap(), open.local_addr().unwrap());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silent_addresses_take_two_sockets_and_the_first_is_never_given_up() {
+        let addresses = [1, 2, 3, 4].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        for (answering, seconds, expected_millis) in [(2, 0, 300), (4, 0, 2300), (1, 9, 9000)] {
+            let sockets = tokio::sync::Semaphore::new(2);
+            let connect = |address: SocketAddr| {
+                let socket = sockets.try_acquire().unwrap();
+                async move {
+                    sleep(Duration::from_secs(if address.port() == answering { seconds } else { 999 })).await;
+                    drop(socket);
+                    Ok(address.port())
+                }
+            };
+
+            let began = Clock::system().monotonic();
+            assert_eq!(race(&addresses, connect).await.unwrap(), answering);
+            assert_eq!((Clock::system().monotonic() - began).as_millis(), expected_millis);
+        }
     }
 
     #[test]

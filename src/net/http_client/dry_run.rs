@@ -89,9 +89,9 @@ pub(super) fn describe(request: &Request, added: &[HeaderName]) -> String {
         text += &format!("{name}: {HIDDEN}\n");
     }
 
-    let body = request.body.get(..request.body.len().min(BODY_BYTES_MAX)).unwrap_or_default();
+    let body = Vec::from_iter(request.body.pieces().flatten().take(BODY_BYTES_MAX));
     if !body.is_empty() {
-        text += &format!("\n{}", String::from_utf8_lossy(body));
+        text += &format!("\n{}", String::from_utf8_lossy(&body));
     }
 
     text

@@ -3,17 +3,16 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use http::{
     HeaderMap, HeaderName, HeaderValue, Method, Uri, Version,
     header::{
         CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LENGTH, CONTENT_LOCATION, CONTENT_TYPE, HOST, PROXY_AUTHORIZATION,
     },
 };
-use http_body_util::Full;
 
 use super::{
     auth::is_sensitive,
+    body::{Body, Outgoing},
     error::{ErrorKind, Failure},
     proxy::{ProxyKind, ProxyServer},
     target::Target,
@@ -24,7 +23,7 @@ pub(super) struct Hop {
     pub target: Target,
     pub method: Method,
     pub headers: HeaderMap,
-    pub body: Bytes,
+    pub body: Body,
     /// Whether credentials may be sent, because every hop so far went to the original host or one of its subdomains.
     pub trusted: bool,
 }
@@ -51,7 +50,7 @@ impl Hop {
             headers.remove(name);
         }
         let method = if self.method == Method::HEAD { Method::HEAD } else { Method::GET };
-        Hop { target, method, headers, body: Bytes::new(), trusted }
+        Hop { target, method, headers, body: Body::default(), trusted }
     }
 
     pub fn request(
@@ -59,7 +58,7 @@ impl Hop {
         mut headers: HeaderMap,
         http2: bool,
         via: Option<&Arc<ProxyServer>>,
-    ) -> Result<http::Request<Full<Bytes>>, Failure> {
+    ) -> Result<http::Request<Outgoing>, Failure> {
         let target = &self.target;
         let unusable = |_| Failure::new(ErrorKind::Url, "invalid URL");
         let proxied = via.filter(|proxy| !target.https && proxy.kind != ProxyKind::Socks5);
@@ -84,7 +83,7 @@ impl Hop {
             headers.insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
 
-        let mut request = http::Request::new(Full::new(self.body.clone()));
+        let mut request = http::Request::new(self.body.pieces());
         *request.method_mut() = self.method.clone();
         *request.uri_mut() = uri.build().map_err(unusable)?;
         *request.version_mut() = if http2 { Version::HTTP_2 } else { Version::HTTP_11 };

@@ -11,6 +11,7 @@
 //! opens one.
 
 mod auth;
+mod body;
 mod channel;
 mod client;
 mod connect;
@@ -43,9 +44,10 @@ use tokio::sync::Semaphore;
 
 use crate::base::{clock::Clock, random::Random};
 
+pub use body::Body;
 pub use channel::Channel;
 pub use client::Client;
-pub(crate) use connecting::{Connecting, Hold, Preparation};
+pub(crate) use connecting::{Connecting, Hold, Preparation, TlsUse};
 pub(crate) use dial::Dialer;
 pub use dry_run::DryRun;
 pub use error::{ErrorKind, HttpConfigError, HttpError};
@@ -82,7 +84,7 @@ pub struct Request {
     /// The request's headers. A `User-Agent` or `Authorization` here takes precedence over the client's own, except
     /// over an `OAuth2` token.
     pub headers: HeaderMap,
-    pub body: Bytes,
+    pub body: Body,
     /// The time limit for the whole request, including redirects and the response body. `None` sets no overall limit.
     pub timeout: Option<Duration>,
     /// Whether to read the body of a 2xx response. Other bodies are always read, for the error text.
@@ -92,7 +94,7 @@ pub struct Request {
 impl Request {
     /// Creates a `POST` with the JSON `body`. The body of a successful response is ignored.
     #[must_use]
-    pub fn post_json(url: String, body: impl Into<Bytes>) -> Self {
+    pub fn post_json(url: String, body: impl Into<Body>) -> Self {
         let mut headers = HeaderMap::with_capacity(4);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         Request { method: Method::POST, url, headers, body: body.into(), timeout: None, body_wanted: false }
@@ -105,7 +107,7 @@ impl Request {
             method: Method::GET,
             url,
             headers: HeaderMap::new(),
-            body: Bytes::new(),
+            body: Body::default(),
             timeout: None,
             body_wanted: true,
         }

@@ -10,9 +10,7 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::Full;
 use hyper::{
     body::Incoming,
     client::conn::{TrySendError, http1, http2},
@@ -25,6 +23,7 @@ use tokio::{
 };
 
 use super::{
+    body::Outgoing,
     connect::Connection,
     error::{ErrorKind, Failure},
     lenient_heads::LenientHeads,
@@ -45,6 +44,8 @@ const HTTP2_PONG_WITHIN: Duration = Duration::from_secs(15);
 /// headers, and an unreadable response makes a delivered notification be sent again.
 const HEADERS_MAX: usize = 1000;
 const HEAD_BYTES_MAX: usize = 1 << 20;
+/// The most that an HTTP/2 connection takes of a request's body ahead of writing it.
+const HTTP2_UNWRITTEN_MAX: usize = 128 << 10;
 
 /// Identifies the pooled connections that a request can use: those with the same scheme, host, port, proxy and TLS
 /// configuration. Plain HTTP requests through the same HTTP proxy share connections, whatever their host.
@@ -68,12 +69,10 @@ impl Key {
     }
 }
 
-type Body = Full<Bytes>;
-
 /// The sending half of an HTTP connection.
 pub(super) enum Sender {
-    Http1(http1::SendRequest<Body>),
-    Http2(http2::SendRequest<Body>),
+    Http1(http1::SendRequest<Outgoing>),
+    Http2(http2::SendRequest<Outgoing>),
 }
 
 impl Sender {
@@ -87,7 +86,7 @@ impl Sender {
             builder.timer(TokioTimer::new());
             builder.keep_alive_interval(HTTP2_PING_AFTER).keep_alive_timeout(HTTP2_PONG_WITHIN);
             builder.keep_alive_while_idle(true);
-            builder.max_header_list_size(HEAD_BYTES_MAX as u32);
+            builder.max_header_list_size(HEAD_BYTES_MAX as u32).max_send_buf_size(HTTP2_UNWRITTEN_MAX);
 
             let (sender, driver) = builder.handshake(TokioIo::new(connection.io)).await.map_err(connection_failure)?;
             tokio::spawn(async move { drop(driver.await) });
@@ -120,8 +119,8 @@ impl Sender {
     #[allow(clippy::result_large_err, reason = "hyper's own type; taken apart by the only caller")]
     pub(super) async fn try_send(
         &mut self,
-        request: Request<Body>,
-    ) -> Result<Response<Incoming>, TrySendError<Request<Body>>> {
+        request: Request<Outgoing>,
+    ) -> Result<Response<Incoming>, TrySendError<Request<Outgoing>>> {
         match self {
             Sender::Http1(sender) => sender.try_send_request(request).await,
             Sender::Http2(sender) => sender.try_send_request(request).await,

@@ -24,9 +24,9 @@ use crate::base::{
 
 /// How long a connection attempt keeps running in the background after it has timed out. If it then succeeds, the
 /// connect timeout for that destination is raised to twice the time that it took. Each client runs at most
-/// `WATCHED_MAX` such attempts.
+/// `WATCHED_MAX` such attempts, because they take file descriptors beyond its integration's share.
 const WATCHED_FOR: Duration = Duration::from_mins(5);
-const WATCHED_MAX: usize = 4;
+const WATCHED_MAX: usize = 1;
 /// The maximum number of destinations for which a raised connect timeout is remembered. A webhook's host may be a
 /// template, so the number of destinations is otherwise unbounded.
 const DESTINATIONS_MAX: usize = 1024;
@@ -212,7 +212,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_patient_request_gets_a_slow_connection_at_the_first_attempt() {
         let limits = ConnectLimits::new(Clock::system());
-        let patient = connecting::Connecting::new(true);
+        let patient = connecting::Connecting::new(true, Arc::default());
         patient.watch(connect(&limits, "slow", 28)).await.unwrap();
         assert!(patient.watch(connect(&limits, "dead", 9999)).await.unwrap_err().contains("within 30 s"));
 

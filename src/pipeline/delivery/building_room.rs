@@ -1,81 +1,60 @@
-//! Lets only a few large messages be built at a time. A long template hands its worker to another thread, so without
-//! this each message of a storm would get a thread, and lie there half built until a processor is free.
+//! Lets large messages be built one at a time. A long template hands its worker to another thread, so without this each
+//! message of a storm would get a thread, and lie there half built until a processor is free.
+//!
+//! A message waits only for others of about its size, and only while those compute. Mails take far longer to build than
+//! other messages, so they take their turns apart.
 
-use std::{collections::HashMap, sync::Arc};
+use tokio::sync::Mutex;
 
-use parking_lot::Mutex;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use crate::{
+    base::{allocator, memory_plan::MemoryPlan},
+    integrations::footprint,
+};
 
-use crate::base::memory_plan::MemoryPlan;
+/// The number of classes of size. Each is four times as large as the one before.
+const CLASSES: usize = 6;
+/// After a message of this class or a larger one, the free memory is returned to the system. The allocator would seldom
+/// reuse it for the next message.
+const PURGED_FROM_CLASS: usize = 2;
 
-/// While a message is built, it takes up to this many times the memory of its alerts.
-const BYTES_PER_ALERT_BYTE: usize = 10;
-/// The room is counted in parts, because the budget can change.
-const PARTS: u32 = 1024;
-/// A huge message leaves some room, so that others need not wait for it.
-const PARTS_PER_MESSAGE_MAX: u32 = PARTS / 4 * 3;
-
-pub(crate) struct BuildingRoom {
-    parts: Semaphore,
-    /// The queue of each kind of integration. Only the first of each waits for the room, so a page does not wait for all
-    /// mails of a storm.
-    queues: Mutex<HashMap<&'static str, Arc<Semaphore>>>,
-}
-
-impl Default for BuildingRoom {
-    fn default() -> Self {
-        BuildingRoom { parts: Semaphore::new(PARTS as usize), queues: Mutex::default() }
-    }
+#[derive(Default)]
+pub(super) struct BuildingRoom {
+    mails: [Mutex<()>; CLASSES],
+    others: [Mutex<()>; CLASSES],
 }
 
 impl BuildingRoom {
-    /// Waits for the room to build a message of this `kind` about alerts that take `alert_bytes`. The room is held until
-    /// the result is dropped.
-    pub async fn enter(&self, kind: &'static str, alert_bytes: usize, plan: MemoryPlan) -> Option<SemaphorePermit<'_>> {
-        let part_bytes = (plan.building() / PARTS as usize).max(1);
-        let parts = alert_bytes.saturating_mul(BYTES_PER_ALERT_BYTE).div_ceil(part_bytes);
-        let parts = u32::try_from(parts).unwrap_or(u32::MAX).min(PARTS_PER_MESSAGE_MAX);
+    /// Runs `request`, which builds and sends a message of about `bytes`. A large one is built in its turn.
+    pub async fn run<F: Future>(&self, request: F, is_mail: bool, bytes: usize, plan: MemoryPlan) -> F::Output {
+        let Some(class) = (bytes / plan.large_message()).checked_ilog(4) else { return request.await };
+        let class = (class as usize).min(CLASSES - 1);
 
-        let queue = Arc::clone(self.queues.lock().entry(kind).or_insert_with(|| Arc::new(Semaphore::new(1))));
-        let _first_of_kind = queue.acquire().await;
-        self.parts.acquire_many(parts).await.ok()
+        let turns = if is_mail { &self.mails } else { &self.others };
+        let on_built = || {
+            if class >= PURGED_FROM_CLASS {
+                allocator::purge();
+            }
+        };
+
+        // The box keeps the task of a small message small.
+        Box::pin(footprint::in_turns(request, &turns[class], on_built)).await
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use futures_util::{FutureExt as _, future::join_all};
+    use futures_util::FutureExt as _;
 
     use super::*;
 
-    const PLAN: MemoryPlan = MemoryPlan::within(256 << 20);
-
     #[tokio::test]
-    async fn a_few_messages_are_built_at_once_and_one_beside_a_huge_one() {
+    async fn a_message_waits_only_while_a_large_one_of_its_sort_and_size_is_built() {
         let room = BuildingRoom::default();
-        let enter = |kib: usize| room.enter("email", kib << 10, PLAN).now_or_never();
+        let plan = MemoryPlan { alerts: 64 << 20 };
+        let is_built = |is_mail, kib: usize| room.run(async {}, is_mail, kib << 10, plan).now_or_never().is_some();
 
-        let few: Vec<_> = std::iter::from_fn(|| enter(200)).collect();
-        assert_eq!(few.len(), 4);
-        drop(few);
-
-        let huge = enter(60_000);
-        assert!(huge.is_some() && enter(100).is_some() && enter(60_000).is_none());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_page_does_not_wait_for_all_mails() {
-        let room = BuildingRoom::default();
-        let order = Mutex::new(Vec::new());
-        let build = async |kind| {
-            let _room = room.enter(kind, 1 << 20, PLAN).await;
-            order.lock().push(kind);
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        };
-
-        join_all(["email"; 20].into_iter().chain(["pagerduty"]).map(build)).await;
-        assert_eq!(order.lock().iter().position(|kind| *kind == "pagerduty"), Some(2));
+        let _building = (room.mails[0].lock().await, room.mails[CLASSES - 1].lock().await);
+        assert_eq!([63, 64, 255, 256, 900_000].map(|kib| is_built(true, kib)), [true, false, false, true, false]);
+        assert!(is_built(false, 64));
     }
 }

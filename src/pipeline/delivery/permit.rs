@@ -52,7 +52,8 @@ impl Permit {
     /// more time if peers can try to send meanwhile. A rate-limited chat integration gets no extra time, because its
     /// request may also carry other groups' messages, which the peers are not invited to send.
     pub fn connecting(&self, target: &Target) -> Connecting {
-        Connecting::new(self.has_peers() && !target.integration.notifier.is_paced())
+        let integration = &target.integration;
+        Connecting::new(self.has_peers() && !integration.notifier.is_paced(), Arc::clone(&integration.tls_use))
     }
 
     /// Runs beside a request to a receiver, and returns only when that request has to be cancelled: at its timeout, or

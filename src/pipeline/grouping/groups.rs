@@ -1,6 +1,13 @@
 //! The aggregation groups that exist, and their flush timers.
 
-use std::{collections::HashMap, mem, sync::Arc};
+use std::{
+    collections::HashMap,
+    mem,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -24,9 +31,10 @@ use crate::{
 /// Identifies a group by the index of its route and the fingerprint of its group labels.
 pub(crate) type GroupId = (RouteIndex, Fingerprint);
 
-/// The estimated memory of one group without its alerts. It includes the group's timer, its entry in the notification
-/// log, and the state that is needed while a notification is being delivered.
-const GROUP_BYTES: usize = 2048;
+/// The estimated memory of one group with its timer, without its alerts.
+const GROUP_BYTES: usize = 1024;
+/// What a group takes for each integration: its entry in the notification log, and the state of a delivery.
+const INTEGRATION_BYTES: usize = 1024;
 
 pub(crate) struct Groups {
     clock: Clock,
@@ -34,6 +42,8 @@ pub(crate) struct Groups {
     timers: Arc<Timers>,
     start_at: Instant,
     by_id: Mutex<HashMap<GroupId, Arc<Group>>>,
+    /// The estimated memory of the groups in `by_id`.
+    bytes: AtomicUsize,
     pub finished: Finished,
 }
 
@@ -45,6 +55,7 @@ impl Groups {
             timers,
             start_at: parts.start_at,
             by_id: Mutex::default(),
+            bytes: AtomicUsize::new(0),
             finished: Finished::default(),
         }
     }
@@ -59,17 +70,18 @@ impl Groups {
     }
 
     pub fn bytes(&self) -> usize {
-        self.by_id.lock().len() * GROUP_BYTES
+        self.bytes.load(Relaxed)
     }
 
     /// Adds `group`. Returns `false`, and changes nothing, if a group with this `id` exists already.
-    pub fn insert(&self, id: GroupId, group: &Arc<Group>) -> bool {
+    pub fn insert(&self, id: GroupId, group: &Arc<Group>, state: &GroupState) -> bool {
         let mut by_id = self.by_id.lock();
         if by_id.contains_key(&id) {
             return false;
         }
 
         by_id.insert(id, group.clone());
+        self.bytes.fetch_add(bytes_of(state), Relaxed);
         self.set_gauge(by_id.len());
         true
     }
@@ -81,6 +93,7 @@ impl Groups {
         let mut by_id = self.by_id.lock();
         if by_id.get(&id).is_some_and(|known| Arc::ptr_eq(known, group)) {
             by_id.remove(&id);
+            self.bytes.fetch_sub(bytes_of(state), Relaxed);
         }
         self.set_gauge(by_id.len());
     }
@@ -91,10 +104,11 @@ impl Groups {
         let mut groups: Vec<Arc<Group>> = mem::take(&mut *self.by_id.lock()).into_values().collect();
         groups.retain(|group| {
             let mut state = group.lock();
+            self.bytes.fetch_sub(bytes_of(&state), Relaxed);
             let stays = !state.removed && update(group, &mut state);
             state.removed = !stays;
-            if stays {
-                self.by_id.lock().insert((state.route.index, group.fingerprint), group.clone());
+            if stays && self.by_id.lock().insert((state.route.index, group.fingerprint), group.clone()).is_none() {
+                self.bytes.fetch_add(bytes_of(&state), Relaxed);
             }
             stays
         });
@@ -163,6 +177,10 @@ impl Groups {
     fn set_gauge(&self, groups: usize) {
         self.metrics.dispatcher_aggregation_groups.set(i64::try_from(groups).unwrap_or(i64::MAX));
     }
+}
+
+fn bytes_of(state: &GroupState) -> usize {
+    GROUP_BYTES + INTEGRATION_BYTES * state.route.integrations.len().max(1)
 }
 
 fn count(states: impl Iterator<Item = AlertState>) -> [(&'static str, i64); 3] {

@@ -1,5 +1,8 @@
-//! The timers of all groups and deliveries, in one heap. A timer is never cancelled. Instead, its owner ignores it if
-//! it is stale when it expires.
+//! The timers of all groups and deliveries, in heaps. A timer is never cancelled. Instead, its owner ignores it if it
+//! is stale when it expires.
+//!
+//! The timer of a retry expires only while no other is due. The retries of a storm can take all of the processor, and
+//! would otherwise delay each flush by their backlog.
 
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc};
 
@@ -7,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 
 use super::group::Group;
-use crate::{base::shrink::shrink, state::nflog::LogKey};
+use crate::{base::shrink::shrink, pipeline::notify::limiter::LaneKey, state::nflog::LogKey};
 
 #[derive(Default)]
 pub(crate) struct Timers {
@@ -19,6 +22,7 @@ pub(crate) struct Timers {
 #[derive(Default)]
 struct TimerState {
     queue: Queue<Timer>,
+    retries: Queue<Timer>,
     stopped: bool,
 }
 
@@ -26,11 +30,8 @@ pub(crate) enum Timer {
     Flush(Arc<Group>),
     /// Resumes a delivery whose backoff, or whose wait for the peers, is over.
     Resume(Box<LogKey>),
-    /// Starts the delivery attempts that have been queued for too long behind their integration's concurrency limit.
-    QueuedAttempts,
-    /// Starts a delivery attempt that is still queued behind the concurrency limit, because it may not be delayed any
-    /// longer.
-    SendDeadline(Box<LogKey>),
+    /// Starts the queued attempts of this lane for which there is room by now.
+    QueuedAttempts(Box<LaneKey>),
 }
 
 /// What the timer task does next.
@@ -45,6 +46,14 @@ pub(crate) enum Next {
 impl Timers {
     pub fn set(&self, at: Instant, timer: Timer) {
         let is_earliest = self.state.lock().queue.push(at, timer);
+        if is_earliest {
+            self.changed.notify_one();
+        }
+    }
+
+    /// Like [`Timers::set`], for a delivery that has failed.
+    pub fn set_for_retry(&self, at: Instant, timer: Timer) {
+        let is_earliest = self.state.lock().retries.push(at, timer);
         if is_earliest {
             self.changed.notify_one();
         }
@@ -67,9 +76,9 @@ impl Timers {
             return Next::Stopped;
         }
 
-        match state.queue.pop_due(now) {
+        match state.queue.pop_due(now).or_else(|| state.retries.pop_due(now)) {
             Some((at, timer)) => Next::Expired(at, timer),
-            None => Next::Sleep(state.queue.next_at()),
+            None => Next::Sleep(state.queue.next_at().into_iter().chain(state.retries.next_at()).min()),
         }
     }
 
@@ -169,6 +178,24 @@ mod tests {
 
         let due: Vec<_> = std::iter::from_fn(|| queue.pop_due(at(5))).map(|(_, x)| x).collect();
         assert_eq!((due, queue.next_at()), (vec!["a", "b", "c"], Some(at(9))));
+    }
+
+    #[test]
+    fn an_overdue_retry_gives_way_to_any_other_timer_that_is_due() {
+        let start = crate::base::clock::Clock::system().monotonic();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let timer = || Timer::QueuedAttempts(Box::new(LaneKey::Oversize("email")));
+        let timers = Timers::default();
+        timers.set_for_retry(at(1), timer());
+        timers.set(at(5), timer());
+        timers.set(at(9), timer());
+
+        let next = |now| match timers.next(at(now)) {
+            Next::Expired(at, _) => Ok(at),
+            Next::Sleep(until) => Err(until),
+            Next::Stopped => unreachable!(),
+        };
+        assert_eq!([0, 6, 6, 6].map(next), [Err(Some(at(1))), Ok(at(5)), Ok(at(1)), Err(Some(at(9)))]);
     }
 
     #[test]

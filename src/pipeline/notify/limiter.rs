@@ -1,31 +1,38 @@
-//! Limits how many attempts to send notifications run at once, and spaces out the retries of groups without unmuted
-//! firing alerts. A *job* is one group's notification to one integration. Pure.
+//! Decides when an attempt may begin, so that no receiver delays another, and all together stay within the node's
+//! memory and file descriptors. A *job* is one group's notification to one integration. Pure.
 //!
-//! Each integration of each receiver runs a few dozen attempts at once, so that a burst reuses its connections. That
-//! limit is soft: a job that has been queued for two seconds starts regardless, so groups that hang or fail delay no
-//! other. The only hard limit is the total, which follows from the number of file descriptors.
+//! Each integration has a *lane*, which is *busy* while it runs or queues a job. A lane may hold its *share*: the bytes
+//! for messages and a number of attempts, each divided by the number of busy lanes. It may always run one attempt.
+//!
+//! A lane never looks at what another holds, so a receiver that hangs cannot make it wait. A share that shrinks takes
+//! nothing back, but the k-th oldest busy lane has never had more than a k-th. So k lanes together hold at most
+//! 1 + 1/2 + … + 1/k times what one may hold alone, which is 3.6 times for 20 lanes, and 5.9 times for 200.
+//!
+//! A message of more than half a share is *oversize*. No division could give each integration room for one, so those of
+//! one kind of integration take turns in a common lane.
 
 use std::{
-    collections::{HashMap, HashSet, VecDeque},
-    hash::Hash,
+    collections::{HashMap, VecDeque},
     sync::Arc,
 };
 
 use tokio::time::Instant;
 
-use crate::base::{
-    durations::{PROBE_GAP, SLOT_WAIT_MAX},
-    shrink::shrink,
-};
+use crate::base::{durations::SLOT_WAIT_MAX, memory_plan::MemoryPlan};
 
-/// The number of notifications that one integration sends at once. The limit is soft: a notification that has been
-/// queued too long starts anyway.
-const RUNNING_PER_INTEGRATION: usize = 64;
-/// The maximum number of concurrent attempts of all integrations, if there are enough file descriptors.
+/// The number of attempts that a lane runs at once, so that a burst reuses its connections. It no longer applies once
+/// the lane has had a queue for [`SLOT_WAIT_MAX`], so that groups which hang delay no other group.
+const RUNNING_USUAL: usize = 64;
+/// The number of attempts of a lane that is the only busy one, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
-/// The number of extra attempts to send that may run when the total limit on concurrent attempts is reached. Only
-/// notifications that have been queued past their deadline may use them.
-const RESERVE: usize = 64;
+/// An integration can keep a lane of each [`LaneKey`] busy.
+const LANES_PER_INTEGRATION: usize = 3;
+/// The memory of an attempt apart from its message: its task, and the buffers of its connection.
+const REQUEST_BYTES: usize = 32 << 10;
+/// What TLS adds to that. It was measured as 43 KiB with one small certificate, and servers send several.
+const TLS_BYTES: usize = 56 << 10;
+/// A message of at most this many bytes is never oversize.
+const OVERSIZE_MIN: usize = 96 << 10;
 
 /// Identifies one integration of one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -35,79 +42,95 @@ pub struct IntegrationKey {
     pub index: usize,
 }
 
-#[derive(Debug)]
-struct IntegrationState<J> {
-    /// The notifications that wait to start, each with the time at which it was queued. Queue 0 has first attempts, and
-    /// queue 1 retries.
-    queues: [VecDeque<(J, Instant)>; 2],
-    /// For each of `queues`, whether the integration is in its rotation. It is while the queue has a notification.
-    is_in_rotation: [bool; 2],
-    running: usize,
-    /// The notifications whose last attempt failed. When another notification to this integration succeeds, those
-    /// without the flag are retried early, and their flag is set. If one fails again then, its message is at fault and
-    /// not the receiver.
-    failing: HashMap<J, bool>,
-    /// The notifications that keep failing and whose groups have no unmuted firing alert. They are retried in turns, to
-    /// test whether the receiver is back: see [`AttemptLimiter::share_probe`].
-    probing: HashSet<J>,
-    /// The retry time that was last assigned to a failed notification of a group without unmuted firing alerts. Such
-    /// retries are spaced out: the next one comes at least [`PROBE_GAP`] later.
-    last_probe: Option<Instant>,
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum LaneKey {
+    Own(IntegrationKey),
+    /// The integration's messages as a fallback, which must not wait behind a storm to the same integration.
+    Alarms(IntegrationKey),
+    /// The oversize messages of all integrations of this kind.
+    Oversize(&'static str),
 }
 
-/// Limits how many attempts to send notifications run at once, for each integration and in total, and queues the rest.
-/// `J` is the caller's identifier of a notification, which is called a job here.
+/// What a job needs in order to begin.
+#[derive(Clone, Copy, Debug)]
+pub struct Demand<'a, J> {
+    pub job: &'a J,
+    pub integration: &'a IntegrationKey,
+    /// The most that the message holds while it waits for its receiver.
+    pub message_bytes: usize,
+    pub uses_tls: bool,
+    pub is_alarm: bool,
+    pub is_retry: bool,
+}
+
+/// The room of one running attempt. It has to be given back with [`AttemptLimiter::leave`].
+#[derive(Debug)]
+pub struct Slot {
+    pub lane: LaneKey,
+    bytes: usize,
+}
+
+/// What has become of a job that wants to begin.
+#[derive(Debug)]
+pub enum Entered {
+    Running(Slot),
+    /// The job waits in this lane.
+    Queued(LaneKey),
+}
+
+/// Limits the attempts of each lane, and queues the rest. `J` is the caller's identifier of a job.
 #[derive(Debug)]
 pub struct AttemptLimiter<J> {
-    states: HashMap<IntegrationKey, IntegrationState<J>>,
-    /// The integrations that have queued notifications, each once, in the round-robin order in which they are served.
-    /// First attempts and retries have a rotation each, so that the kind without room costs no search.
-    rotations: [VecDeque<IntegrationKey>; 2],
-    /// The notifications that are queued and have not been started yet, of all integrations.
-    waiting: HashSet<J>,
+    busy: HashMap<LaneKey, Lane<J>>,
     running: usize,
-    running_max: usize,
+    /// The number of attempts of a lane that is the only busy one.
+    running_alone: usize,
+    open_files_max: Option<u64>,
 }
 
-impl<J> Default for IntegrationState<J> {
-    fn default() -> Self {
-        IntegrationState {
-            queues: Default::default(),
-            is_in_rotation: [false; 2],
-            running: 0,
-            failing: HashMap::new(),
-            probing: HashSet::new(),
-            last_probe: None,
-        }
+#[derive(Debug)]
+struct Lane<J> {
+    running: usize,
+    bytes: usize,
+    /// The integrations that wait, in the order of their turns. Only an oversize lane has several.
+    queues: VecDeque<Queue<J>>,
+    has_queue_since: Option<Instant>,
+    /// The time that [`AttemptLimiter::plan_look`] has last returned.
+    look_at: Option<Instant>,
+}
+
+/// The waiting jobs of one integration, each with the bytes of its slot. There is at least one.
+#[derive(Debug)]
+struct Queue<J> {
+    integration: IntegrationKey,
+    first_attempts: VecDeque<(J, usize)>,
+    retries: VecDeque<(J, usize)>,
+}
+
+/// The most that one lane may hold at present.
+#[derive(Clone, Copy, Debug)]
+struct Share {
+    attempts: usize,
+    bytes: usize,
+}
+
+impl<J> Demand<'_, J> {
+    fn slot_bytes(&self) -> usize {
+        self.message_bytes + REQUEST_BYTES + if self.uses_tls { TLS_BYTES } else { 0 }
     }
 }
 
-impl<J: Eq + Hash> IntegrationState<J> {
-    fn is_idle(&self) -> bool {
-        self.running == 0 && !self.is_in_rotation.contains(&true) && self.failing.is_empty()
-    }
-
-    /// Drops from the front of the queues the jobs that are not `waiting`, because they have started out of turn.
-    fn skip_started(&mut self, waiting: &HashSet<J>) {
-        for queue in &mut self.queues {
-            while queue.pop_front_if(|(job, _)| !waiting.contains(job)).is_some() {}
-        }
-    }
-}
-
-impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
-    /// Creates a limiter that lets attempts use a third of `open_files_max`, the process's limit on file descriptors.
-    /// It takes no more because the web server may use half.
+impl<J: Clone> AttemptLimiter<J> {
+    /// Creates a limiter for a process that may have `open_files_max` files open, with this many `integrations`.
     #[must_use]
-    pub fn new(open_files_max: Option<u64>) -> Self {
-        let third = open_files_max.map_or(usize::MAX, |max| usize::try_from(max / 3).unwrap_or(usize::MAX));
-        AttemptLimiter {
-            states: HashMap::new(),
-            rotations: Default::default(),
-            waiting: HashSet::new(),
-            running: 0,
-            running_max: third.min(RUNNING_MAX),
-        }
+    pub fn new(open_files_max: Option<u64>, integrations: usize) -> Self {
+        let running_alone = running_alone(open_files_max, integrations);
+        AttemptLimiter { busy: HashMap::new(), running: 0, running_alone, open_files_max }
+    }
+
+    /// Sizes the shares for a new configuration.
+    pub fn set_integrations(&mut self, integrations: usize) {
+        self.running_alone = running_alone(self.open_files_max, integrations);
     }
 
     /// The number of running attempts.
@@ -116,323 +139,173 @@ impl<J: Clone + Eq + Hash> AttemptLimiter<J> {
         self.running
     }
 
-    /// Returns two flags: whether a first attempt to send may start, and whether a retry may. Only the total limit on
-    /// concurrent attempts is checked. Retries start only below half of it, to leave room for first attempts.
-    fn room(&self) -> [bool; 2] {
-        [self.running < self.running_max, self.running < self.running_max / 2]
+    /// Lets a job begin if nothing waits in its lane and there is room, and otherwise queues it.
+    pub fn enter(&mut self, demand: &Demand<'_, J>, plan: MemoryPlan, now: Instant) -> Entered {
+        let key = self.lane_for(demand, plan);
+        let share = self.share(&key, plan);
+        let bytes = demand.slot_bytes();
+
+        let lane = self.busy.entry(key.clone()).or_default();
+        if lane.queues.is_empty() && lane.has_room(bytes, lane.usual(share, now)) {
+            return Entered::Running(self.occupy(key, bytes));
+        }
+
+        lane.waiting_with(demand, now).push_back((demand.job.clone(), bytes));
+        Entered::Queued(key)
     }
 
-    /// Counts an attempt for the notification `job` as running and returns `true`, if the limits let it start at once.
-    /// Otherwise queues it and returns `false`.
-    pub fn enter(&mut self, integration_key: &IntegrationKey, job: &J, now: Instant) -> bool {
-        let room = self.room();
-        let state = self.states.entry(integration_key.clone()).or_default();
-        let queue = usize::from(state.failing.contains_key(job));
+    /// Takes the next job from the queues of the lane `key`, if there is room for the size with which it was queued.
+    pub fn start_next(&mut self, key: &LaneKey, plan: MemoryPlan, now: Instant) -> Option<(J, Slot)> {
+        let (_, bytes) = *self.busy.get(key)?.next()?;
+        let share = self.share(key, plan);
 
-        let is_next = state.queues[..=queue].iter().all(VecDeque::is_empty);
-        if is_next && room[queue] && state.running < RUNNING_PER_INTEGRATION {
-            state.running += 1;
+        let lane = self.busy.get_mut(key)?;
+        if !lane.has_room(bytes, lane.usual(share, now)) {
+            return None;
+        }
+        let job = lane.take_next()?;
+        Some((job, self.occupy(key.clone(), bytes)))
+    }
+
+    /// Adapts the `slot` that [`Self::start_next`] has returned to what its job needs after the wait. If the group
+    /// has grown and fits no longer, it is the next of its integration.
+    pub fn confirm(&mut self, slot: Slot, demand: &Demand<'_, J>, plan: MemoryPlan, now: Instant) -> Entered {
+        let bytes = demand.slot_bytes();
+        if bytes <= slot.bytes
+            && let Some(lane) = self.busy.get_mut(&slot.lane)
+        {
+            lane.bytes -= slot.bytes - bytes;
+            return Entered::Running(Slot { bytes, ..slot });
+        }
+
+        self.leave(&slot);
+        let key = self.lane_for(demand, plan);
+        if key != slot.lane {
+            return self.enter(demand, plan, now);
+        }
+
+        let share = self.share(&key, plan);
+        let lane = self.busy.entry(key.clone()).or_default();
+        if lane.has_room(bytes, share) {
+            return Entered::Running(self.occupy(key, bytes));
+        }
+
+        lane.waiting_with(demand, now).push_front((demand.job.clone(), bytes));
+        Entered::Queued(key)
+    }
+
+    /// Gives back the room of an attempt. The caller then has to call [`Self::start_next`] for its lane.
+    pub fn leave(&mut self, slot: &Slot) {
+        let Some(lane) = self.busy.get_mut(&slot.lane) else { return };
+        lane.running -= 1;
+        lane.bytes -= slot.bytes;
+        self.running -= 1;
+
+        if lane.running == 0 && lane.queues.is_empty() {
+            self.busy.remove(&slot.lane);
+        }
+    }
+
+    /// Returns when the caller has to call [`Self::start_next`] for the lane `key` even if none of its attempts ends,
+    /// and then this method again. By then [`RUNNING_USUAL`] no longer applies, and the share may have grown. `None` if
+    /// nothing waits there, or such a time is still ahead.
+    pub fn plan_look(&mut self, key: &LaneKey, now: Instant) -> Option<Instant> {
+        let lane = self.busy.get_mut(key)?;
+        let late_at = lane.has_queue_since? + SLOT_WAIT_MAX;
+        if lane.look_at.is_some_and(|at| at > now) {
+            return None;
+        }
+
+        lane.look_at = Some(if late_at > now { late_at } else { now + SLOT_WAIT_MAX });
+        lane.look_at
+    }
+
+    fn lane_for(&self, demand: &Demand<'_, J>, plan: MemoryPlan) -> LaneKey {
+        let integration = demand.integration.clone();
+        let own = if demand.is_alarm { LaneKey::Alarms(integration) } else { LaneKey::Own(integration) };
+
+        let bytes = demand.message_bytes;
+        let is_oversize = !demand.is_alarm && bytes > OVERSIZE_MIN && bytes > self.share(&own, plan).bytes / 2;
+        if is_oversize { LaneKey::Oversize(demand.integration.kind) } else { own }
+    }
+
+    fn share(&self, key: &LaneKey, plan: MemoryPlan) -> Share {
+        let lanes = self.busy.len() + usize::from(!self.busy.contains_key(key));
+        let bytes = if matches!(key, LaneKey::Oversize(_)) { plan.messages() } else { plan.messages() / lanes };
+        Share { attempts: self.running_alone / lanes, bytes }
+    }
+
+    fn occupy(&mut self, key: LaneKey, bytes: usize) -> Slot {
+        if let Some(lane) = self.busy.get_mut(&key) {
+            lane.running += 1;
+            lane.bytes += bytes;
             self.running += 1;
-            return true;
         }
+        Slot { lane: key, bytes }
+    }
+}
 
-        if !state.is_in_rotation[queue] {
-            state.is_in_rotation[queue] = true;
-            self.rotations[queue].push_back(integration_key.clone());
+/// Returns how many attempts a lane may run while it is the only busy one. All lanes together then take at most a
+/// quarter of the file descriptors, besides one each. Clients may take half, and peers and the disk need some too.
+fn running_alone(open_files_max: Option<u64>, integrations: usize) -> usize {
+    let Some(open_files_max) = open_files_max else { return RUNNING_MAX };
+
+    let lanes = LANES_PER_INTEGRATION * integrations.max(1);
+    let series: f64 = (1..=lanes).map(|lane| 1.0 / lane as f64).sum();
+    ((open_files_max as f64 / 4.0 / series) as usize).min(RUNNING_MAX)
+}
+
+impl<J> Default for Lane<J> {
+    fn default() -> Self {
+        Lane { running: 0, bytes: 0, queues: VecDeque::new(), has_queue_since: None, look_at: None }
+    }
+}
+
+impl<J> Lane<J> {
+    fn has_room(&self, bytes: usize, share: Share) -> bool {
+        self.running == 0 || (self.running < share.attempts && self.bytes + bytes <= share.bytes)
+    }
+
+    /// Lowers `share` to [`RUNNING_USUAL`] attempts, unless the lane has had a queue for too long.
+    fn usual(&self, share: Share, now: Instant) -> Share {
+        let is_late = self.has_queue_since.is_some_and(|since| since + SLOT_WAIT_MAX <= now);
+        if is_late { share } else { Share { attempts: share.attempts.min(RUNNING_USUAL), ..share } }
+    }
+
+    /// Returns the jobs among which `demand` waits. The caller has to add it.
+    fn waiting_with(&mut self, demand: &Demand<'_, J>, now: Instant) -> &mut VecDeque<(J, usize)> {
+        self.has_queue_since.get_or_insert(now);
+
+        let known = self.queues.iter().position(|queue| queue.integration == *demand.integration);
+        let index = known.unwrap_or_else(|| {
+            let integration = demand.integration.clone();
+            self.queues.push_back(Queue { integration, first_attempts: VecDeque::new(), retries: VecDeque::new() });
+            self.queues.len() - 1
+        });
+
+        let queue = &mut self.queues[index];
+        if demand.is_retry { &mut queue.retries } else { &mut queue.first_attempts }
+    }
+
+    fn next(&self) -> Option<&(J, usize)> {
+        let queue = self.queues.front()?;
+        queue.first_attempts.front().or(queue.retries.front())
+    }
+
+    /// Removes the [`Self::next`] job, and gives the turn to the next integration.
+    fn take_next(&mut self) -> Option<J> {
+        let mut queue = self.queues.pop_front()?;
+        let (job, _) = queue.first_attempts.pop_front().or_else(|| queue.retries.pop_front())?;
+
+        if !queue.first_attempts.is_empty() || !queue.retries.is_empty() {
+            self.queues.push_back(queue);
         }
-        state.queues[queue].push_back((job.clone(), now));
-        self.waiting.insert(job.clone());
-        false
-    }
-
-    /// Lets the queued notification `job` start at once, ahead of the queue. It may exceed the total limit on
-    /// concurrent attempts by up to `RESERVE`, or by more if its integration has no running attempt. Returns `false` if
-    /// `job` is not queued or may not start.
-    pub fn force(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
-        let state = self.states.entry(integration_key.clone()).or_default();
-        let has_room = self.running < self.running_max + RESERVE || state.running == 0;
-        if !has_room || !self.waiting.remove(job) {
-            return false;
+        if self.queues.is_empty() {
+            self.has_queue_since = None;
         }
-
-        state.skip_started(&self.waiting);
-        state.running += 1;
-        self.running += 1;
-        true
-    }
-
-    /// Whether the total limit lets a first attempt start.
-    #[must_use]
-    pub fn has_room(&self) -> bool {
-        self.room()[0]
-    }
-
-    /// Counts an attempt as running that has had its turn already, and has left to wait for memory.
-    pub fn reenter(&mut self, integration_key: &IntegrationKey) {
-        self.states.entry(integration_key.clone()).or_default().running += 1;
-        self.running += 1;
-    }
-
-    /// Records that one of the integration's attempts has ended, so that it no longer counts against the limits.
-    pub fn leave(&mut self, integration_key: &IntegrationKey) {
-        if let Some(state) = self.states.get_mut(integration_key) {
-            state.running = state.running.saturating_sub(1);
-            self.running = self.running.saturating_sub(1);
-            if state.is_idle() {
-                self.states.remove(integration_key);
-            }
-        }
-    }
-
-    /// Dequeues the next notification that the limits allow to start at `now`, counts it as running, and returns it
-    /// with its integration. `None` if none may start.
-    pub fn start_next(&mut self, now: Instant) -> Option<(IntegrationKey, J)> {
-        let room = self.room();
-        (0..room.len()).filter(|queue| room[*queue]).find_map(|queue| self.start_from(queue, now))
-    }
-
-    /// Starts a notification from the queue with the index `queue` of the next integration that has one ready.
-    fn start_from(&mut self, queue: usize, now: Instant) -> Option<(IntegrationKey, J)> {
-        for _ in 0..self.rotations[queue].len() {
-            let integration_key = self.rotations[queue].pop_front()?;
-            let Some(state) = self.states.get_mut(&integration_key) else { continue };
-
-            let has_slot = state.running < RUNNING_PER_INTEGRATION;
-            let next = state.queues[queue].pop_front_if(|(_, since)| has_slot || *since + SLOT_WAIT_MAX <= now);
-            if let Some((job, _)) = &next {
-                self.waiting.remove(job);
-                state.skip_started(&self.waiting);
-                state.running += 1;
-                self.running += 1;
-            }
-
-            state.is_in_rotation[queue] = !state.queues[queue].is_empty();
-            if state.is_in_rotation[queue] {
-                self.rotations[queue].push_back(integration_key.clone());
-            } else if state.is_idle() {
-                self.states.remove(&integration_key);
-            }
-
-            if let Some((job, _)) = next {
-                return Some((integration_key, job));
-            }
-        }
-        None
-    }
-
-    /// Records that the notification `job` has failed and will be retried. Its next attempt queues behind first
-    /// attempts.
-    pub fn failed(&mut self, integration_key: &IntegrationKey, job: &J) {
-        self.states.entry(integration_key.clone()).or_default().failing.entry(job.clone()).or_insert(false);
-    }
-
-    /// Returns the earliest retry time for a failed notification whose group has no unmuted firing alert, so that an
-    /// integration's retries of this kind are at least [`PROBE_GAP`] apart. `None` if there is no other such retry.
-    ///
-    /// A receiver that is down for days thus gets few requests, however many notifications wait. After the first
-    /// success, all are retried at once.
-    pub fn probe_turn(&self, integration_key: &IntegrationKey) -> Option<Instant> {
-        let state = self.states.get(integration_key).filter(|state| !state.probing.is_empty())?;
-        Some(state.last_probe? + PROBE_GAP)
-    }
-
-    /// Records that `job` has taken a turn for its retry at `at`: see [`Self::probe_turn`].
-    pub fn share_probe(&mut self, integration_key: &IntegrationKey, job: &J, at: Instant) {
-        let state = self.states.entry(integration_key.clone()).or_default();
-        state.probing.insert(job.clone());
-        state.last_probe = Some(at);
-    }
-
-    /// Stops spacing out the retries of the notification `job`, for example because its group fires again. Returns
-    /// whether [`Self::share_probe`] had been spacing them out.
-    pub fn stop_sharing(&mut self, integration_key: &IntegrationKey, job: &J) -> bool {
-        self.states.get_mut(integration_key).is_some_and(|state| state.probing.remove(job))
-    }
-
-    /// Records that the notification `job` was delivered, which shows that the receiver works. Returns the
-    /// integration's failed notifications that should therefore be retried at once.
-    pub fn succeeded(&mut self, integration_key: &IntegrationKey, job: &J) -> Vec<J> {
-        let Some(state) = self.states.get_mut(integration_key).filter(|state| !state.failing.is_empty()) else {
-            return Vec::new();
-        };
-
-        state.failing.remove(job);
-        let is_probe = state.probing.remove(job);
-
-        let mut woken = Vec::new();
-        for (job, was_retried) in &mut state.failing {
-            if !*was_retried || (is_probe && state.probing.contains(job)) {
-                *was_retried = true;
-                state.probing.remove(job);
-                woken.push(job.clone());
-            }
-        }
-
-        if !woken.is_empty() {
-            state.last_probe = None;
-        }
-        woken
-    }
-
-    /// Forgets that the notification `job` has failed, because it will not be retried.
-    pub fn forget(&mut self, integration_key: &IntegrationKey, job: &J) {
-        if let Some(state) = self.states.get_mut(integration_key) {
-            state.failing.remove(job);
-            state.probing.remove(job);
-            if state.is_idle() {
-                self.states.remove(integration_key);
-            }
-        }
-    }
-
-    /// Frees the unused capacity of the queues and tables, which grow during an alert storm.
-    pub fn shrink(&mut self) {
-        shrink!(self.waiting);
-        for state in self.states.values_mut() {
-            for queue in &mut state.queues {
-                shrink!(*queue);
-            }
-            shrink!(state.failing);
-            shrink!(state.probing);
-        }
-    }
-
-    /// Forgets which notifications have failed, so that their next attempts count as first attempts. It is called after
-    /// a reload.
-    pub fn reset(&mut self) {
-        for state in self.states.values_mut() {
-            state.failing.clear();
-            state.probing.clear();
-        }
+        Some(job)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::{cell::Cell, hash::Hasher};
-
-    use super::*;
-
-    fn integration_key(name: &str) -> IntegrationKey {
-        IntegrationKey { receiver: name.into(), kind: "webhook", index: 0 }
-    }
-
-    fn now() -> Instant {
-        crate::base::clock::Clock::system().monotonic()
-    }
-
-    /// Submits `jobs` to the integration of the receiver `name`, and returns how many of them start at once.
-    fn enter(limiter: &mut AttemptLimiter<usize>, name: &str, jobs: std::ops::Range<usize>, at: Instant) -> usize {
-        jobs.filter(|job| limiter.enter(&integration_key(name), job, at)).count()
-    }
-
-    fn started(limiter: &mut AttemptLimiter<usize>, at: Instant) -> Vec<usize> {
-        std::iter::from_fn(|| limiter.start_next(at)).map(|(_, job)| job).collect()
-    }
-
-    #[test]
-    fn a_busy_integration_delays_no_other_and_its_own_jobs_only_briefly() {
-        let mut limiter = AttemptLimiter::new(None);
-        let at = now();
-        assert_eq!((enter(&mut limiter, "a", 0..67, at), enter(&mut limiter, "b", 100..101, at)), (64, 1));
-
-        limiter.leave(&integration_key("a"));
-        assert_eq!(started(&mut limiter, at), [64]);
-        assert_eq!(started(&mut limiter, at + SLOT_WAIT_MAX), [65, 66]);
-    }
-
-    #[test]
-    fn at_the_limit_of_descriptors_integrations_take_turns_and_retries_wait() {
-        let mut limiter = AttemptLimiter::new(Some(12));
-        let at = now();
-        limiter.failed(&integration_key("a"), &9);
-        assert_eq!(enter(&mut limiter, "a", 0..4, at), 4);
-        assert_eq!(enter(&mut limiter, "a", 9..12, at) + enter(&mut limiter, "b", 20..22, at), 0);
-        assert!(started(&mut limiter, at + SLOT_WAIT_MAX).is_empty());
-
-        for _ in 0..4 {
-            limiter.leave(&integration_key("a"));
-        }
-        assert_eq!(started(&mut limiter, at), [10, 20, 11, 21]);
-
-        for name in ["a", "b", "b"] {
-            limiter.leave(&integration_key(name));
-        }
-        assert_eq!(started(&mut limiter, at), [9]);
-    }
-
-    #[test]
-    fn forced_jobs_use_the_reserve_and_start_only_once() {
-        let mut limiter = AttemptLimiter::new(Some(0));
-        let at = now();
-        assert_eq!(enter(&mut limiter, "a", 0..100, at), 0);
-        assert_eq!((0..100).filter(|job| limiter.force(&integration_key("a"), job)).count(), RESERVE);
-
-        limiter.leave(&integration_key("a"));
-        assert!(!limiter.force(&integration_key("a"), &0) && limiter.force(&integration_key("a"), &99));
-    }
-
-    #[test]
-    fn a_success_wakes_the_failed_jobs_once_and_an_idle_integration_is_forgotten() {
-        let mut limiter = AttemptLimiter::new(None);
-        let a = integration_key("a");
-        limiter.failed(&a, &1);
-        assert_eq!((limiter.succeeded(&a, &2), limiter.succeeded(&a, &3)), (vec![1], vec![]));
-
-        limiter.forget(&a, &1);
-        assert!(limiter.states.is_empty());
-    }
-
-    #[test]
-    fn a_forced_job_leaves_nothing_behind() {
-        let mut limiter = AttemptLimiter::new(Some(3));
-        let a = integration_key("a");
-        let at = now();
-        assert_eq!(enter(&mut limiter, "a", 0..4, at), 1);
-        assert!(limiter.force(&a, &3) && limiter.force(&a, &1));
-
-        for _ in 0..3 {
-            limiter.leave(&a);
-        }
-        assert_eq!(started(&mut limiter, at), [2]);
-
-        limiter.leave(&a);
-        assert!(limiter.states.is_empty() && limiter.waiting.is_empty());
-    }
-
-    thread_local!(static LOOKUPS: Cell<usize> = const { Cell::new(0) });
-
-    /// A job that counts how often it is looked up.
-    #[derive(Clone, PartialEq, Eq)]
-    struct Counted(usize);
-
-    impl Hash for Counted {
-        fn hash<H: Hasher>(&self, hasher: &mut H) {
-            LOOKUPS.set(LOOKUPS.get() + 1);
-            self.0.hash(hasher);
-        }
-    }
-
-    #[test]
-    fn starting_a_job_does_not_visit_the_integrations_that_have_no_room() {
-        let mut limiter = AttemptLimiter::new(Some(12));
-        let at = now();
-        for job in 0..2000 {
-            let key = integration_key(&job.to_string());
-            if job % 2 == 1 {
-                limiter.failed(&key, &Counted(job));
-            }
-            limiter.enter(&key, &Counted(job), at);
-        }
-
-        let waiting_retries = limiter.rotations[1].clone();
-        let mut last = integration_key("0");
-        LOOKUPS.set(0);
-        for _ in 0..500 {
-            limiter.leave(&last);
-            last = limiter.start_next(at).unwrap().0;
-            assert!(limiter.start_next(at).is_none());
-        }
-        assert_eq!((LOOKUPS.get(), &limiter.rotations[1]), (500, &waiting_retries));
-    }
-}
+mod tests;

@@ -14,13 +14,15 @@
 //! * [`grid`]: arithmetic on flush times;
 //! * [`send_deadline`]: the time at which this node stops waiting for its peers and sends;
 //! * [`retry`]: backoff, timeouts and the counting of failures;
-//! * [`limiter`]: how many attempts may run at once.
+//! * [`limiter`]: each integration's share of memory and attempts;
+//! * [`failed_jobs`]: which retries come early, and which take turns.
 //!
 //! [`peer`] is the interface to the cluster. `grouping`, `stages` and `delivery` apply these rules. Nothing here
 //! depends on gossip, HTTP routes or disks.
 
 pub mod decide;
 pub mod dedup;
+pub mod failed_jobs;
 pub mod grid;
 pub mod integration;
 pub mod limiter;

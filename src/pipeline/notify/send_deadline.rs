@@ -1,13 +1,12 @@
 //! The send deadline: this node sends at the latest a few seconds after an Alertmanager in its position would. Pure.
 //!
-//! Every wait before sending rests on an assumption: that gossip will settle, that a peer will finish sending, that a
-//! slot for the attempt will become free. The deadline ignores those assumptions, so that a wrong one causes a
-//! duplicate and never a lost notification. Only the following cancel or postpone the deadline
-//! (docs/developing/notifying.md):
+//! Every wait before sending rests on an assumption: that gossip will settle, or that a peer will finish sending.
+//! The deadline ignores those assumptions, so that a wrong one causes a duplicate and never a lost notification. Only
+//! the following cancel or postpone the deadline (docs/developing/notifying.md):
 //!
 //! * a log entry which shows that the notification was sent;
 //! * another process's request in flight, and the first minute of the retries of a peer that got the post;
-//! * the group's own backoff, a service's rate limit, and the wait for memory for a large message;
+//! * the group's own backoff, a service's rate limit, and the wait for room in the integration's share;
 //! * a new `group_wait`, if the group has started over after a request without an answer;
 //! * the turns of nodes that go first: those that got the post, and Alertmanagers that have been notifying the group;
 //! * the search for peers by a node that started without state;

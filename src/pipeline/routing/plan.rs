@@ -18,6 +18,7 @@ use crate::{
     base::metrics::Metrics,
     config::model::{Config, Receiver, Route},
     history::decision_log::{Routed, RoutesOf},
+    net::http_client::TlsUse,
     pipeline::{
         inhibit::Inhibitor,
         notify::{
@@ -106,6 +107,7 @@ pub(crate) struct IntegrationInfo {
     pub timeout: Duration,
     pub settings_hash: u64,
     pub latencies: Mutex<LatencyWindow>,
+    pub tls_use: Arc<TlsUse>,
     pub counters: Arc<Counters>,
     pub integration_key: IntegrationKey,
     kind: Arc<str>,
@@ -249,6 +251,7 @@ impl IntegrationInfo {
         let Integration { kind, index, .. } = *integration;
         IntegrationInfo {
             counters,
+            tls_use: Arc::default(),
             integration_key: IntegrationKey { receiver: receiver.name.clone(), kind, index },
             kind: Arc::from(kind),
             notifier: integration.notifier.clone(),

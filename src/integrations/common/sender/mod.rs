@@ -193,7 +193,7 @@ impl Sender {
     /// # Errors
     /// The request got no response. It is retried unless the URL is invalid.
     pub async fn exchange(&self, request: Request) -> Result<Response, NotifyError> {
-        footprint::sends(request.body.len());
+        footprint::sends();
         let limit = request.timeout.or(self.timeout);
         let answer = self.client.send(Request { timeout: limit, ..request }).await;
         if let Ok(response) = &answer {

@@ -1,7 +1,7 @@
 //! Composes a mail: renders its headers and parts, and determines its envelope.
 //!
 //! The format is Alertmanager's (tests/alertmanager/receivers.md), down to the two spaces before `boundary`, since mail
-//! filters may depend on it. Template and address errors are found here, before connecting.
+//! filters may depend on it.
 
 use std::{borrow::Cow, fmt::Write, sync::Arc};
 
@@ -36,8 +36,6 @@ pub(super) struct Message {
     pub to: Vec<Address>,
     /// The headers and the body, with `\r\n` line ends. The last line break is omitted, because the transfer adds it.
     pub text: String,
-    /// Whether the mail's text and HTML were rendered completely. It is false if rendering stopped at the size limit.
-    pub is_whole: bool,
     /// The receiver's name, for log messages.
     pub receiver: Arc<str>,
 }
@@ -62,14 +60,9 @@ pub(super) struct Inputs<'a> {
     pub hostname: &'a str,
 }
 
-/// Composes the mail, and shortens its text and HTML if it exceeds `bytes_max`. With `None`, only
-/// the beginning of a large mail is rendered, and [`Message::is_whole`] is false.
-pub(super) fn compose(
-    config: &EmailConfig,
-    inputs: &Inputs<'_>,
-    bytes_max: Option<usize>,
-) -> Result<Message, MessageError> {
-    let part_bytes = bytes_max.unwrap_or(0).max(FIELD_BYTES_MAX);
+/// Composes the mail, and shortens its text and HTML if it exceeds `bytes_max`.
+pub(super) fn compose(config: &EmailConfig, inputs: &Inputs<'_>, bytes_max: usize) -> Result<Message, MessageError> {
+    let part_bytes = bytes_max.max(FIELD_BYTES_MAX);
     let writer = Writer { config, inputs, data: inputs.notification.template_data(), part_bytes };
 
     let from = writer.addresses("from", &config.from)?;
@@ -79,15 +72,12 @@ pub(super) fn compose(
     let mut text = String::new();
     writer.headers(&mut text)?;
     let mut parts = writer.parts();
-    if let Some(limit) = bytes_max {
-        writer.fit(&mut parts, limit.saturating_sub(text.len() + FRAME_BYTES));
-    }
+    writer.fit(&mut parts, bytes_max.saturating_sub(text.len() + FRAME_BYTES));
     push_parts(&mut text, &parts, &boundary(inputs.random));
 
-    let is_whole = parts.iter().all(|part| part.body.is_whole);
     let receiver = Arc::clone(&inputs.notification.receiver);
     // The copy has no spare capacity. mimalloc would keep that in `shrink_to_fit`.
-    Ok(Message { from, to, text: text.as_str().to_owned(), is_whole, receiver })
+    Ok(Message { from, to, text: text.as_str().to_owned(), receiver })
 }
 
 struct Writer<'a> {

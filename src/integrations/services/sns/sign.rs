@@ -68,8 +68,8 @@ impl Endpoint {
 
     fn authorization(&self, request: &Request, scope: Scope<'_>, credentials: &Credentials, moment: &str) -> String {
         let (names, lines) = self.signed_headers(&request.headers);
-        let canonical =
-            format!("POST\n{}\n\n{lines}\n{names}\n{}", self.url.path(), hex::encode(Sha256::digest(&request.body)));
+        let body_hash = request.body.pieces().fold(Sha256::new(), Sha256::chain_update).finalize();
+        let canonical = format!("POST\n{}\n\n{lines}\n{names}\n{}", self.url.path(), hex::encode(body_hash));
 
         let date = moment.get(..8).unwrap_or_default();
         let scope_text = format!("{date}/{}/{}/aws4_request", scope.region, scope.service);

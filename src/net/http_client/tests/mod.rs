@@ -3,6 +3,7 @@
 mod auth;
 pub(crate) mod given_up;
 mod http2;
+mod pieces;
 mod pool;
 mod proxies;
 mod redirects;

@@ -52,7 +52,7 @@ async fn the_environment_is_followed_only_when_asked() {
 
 /// Starts a proxy that answers CONNECT with `answer`, and then tunnels to `target` if there is one. Returns its address
 /// and a channel with the lines of each CONNECT request.
-async fn connect_proxy(
+pub(super) async fn connect_proxy(
     answer: &'static str,
     target: Option<std::net::SocketAddr>,
 ) -> (std::net::SocketAddr, mpsc::UnboundedReceiver<Vec<String>>) {

@@ -1,4 +1,4 @@
-//! Large messages that wait for memory.
+//! Large messages that wait for room in their integration's share.
 
 use std::collections::BTreeSet;
 
@@ -17,13 +17,12 @@ fn post_large(world: &World, names: impl IntoIterator<Item = String>, to: &str) 
 }
 
 /// Returns a world at second 2, in which a storm fills most of the budget. Its receiver has four webhooks, of which the
-/// first three take 10 s for each message. There are fewer slots than the storm has messages.
+/// first three take 10 s for each message.
 async fn storm() -> World {
     let world = World::new(Setup {
         group_by: vec!["alertname"],
         hooks: vec![true; 4],
         others: vec!["db"],
-        open_files_max: Some(3 * 40),
         ..Setup::new(1.0, 300.0, 3600.0)
     });
     world.alerts.set_memory_max(7 << 19);
@@ -43,30 +42,29 @@ fn told(world: &World, index: usize) -> BTreeSet<String> {
 #[tokio::test(start_paused = true)]
 async fn a_storm_to_slow_integrations_is_sent_in_turns_and_each_message_once() {
     let world = storm().await;
-    world.at(100.0).await;
+    world.at(120.0).await;
 
     for index in 0..3 {
         assert_eq!((told(&world, index).len(), world.hook(index).requests().len()), (GROUPS, GROUPS));
     }
-    let at_once: usize = (0..3).map(|index| world.hook(index).most_at_once()).sum();
-    assert!((15..=20).contains(&at_once), "{at_once} messages at once");
-    assert!(world.metric("limit_reached_total{limit=\"messages\"}") > 0);
+    // A third of half the budget has room for three messages.
+    assert_eq!([0, 1, 2].map(|index| world.hook(index).most_at_once()), [3; 3]);
+    assert!(world.metric("notifications_in_flight_limit_reached_total") > 0);
     assert_eq!(world.metric("notifications_in_flight"), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn waiting_for_memory_delays_no_other_integration_and_no_small_message() {
+async fn a_full_share_delays_no_other_integration_and_no_alarm() {
     let world = storm().await;
     assert_eq!(told(&world, 3).len(), GROUPS);
 
     post_large(&world, ["large".to_owned()], "db");
     post_large(&world, [UNDELIVERED_ALERT.to_owned()], "all");
-    world.fire(&["small"]);
     world.at(3.5).await;
 
     assert_eq!(world.hook_of("db", 0).accepted(), ["3.0 first notification: large"]);
     let at_once = world.hook(0).requests().into_iter().filter(|request| request.at > 2.0).flat_map(|sent| sent.firing);
-    assert_eq!(BTreeSet::from_iter(at_once), [UNDELIVERED_ALERT, "small"].map(str::to_owned).into());
+    assert_eq!(at_once.filter(|name| name == UNDELIVERED_ALERT).count(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -80,7 +78,7 @@ async fn an_alert_that_resolves_while_it_waits_for_memory_is_notified() {
         world.put(&[posted]);
     }
 
-    world.at(100.0).await;
+    world.at(120.0).await;
     assert_eq!(told(&world, 0).len(), GROUPS);
 }
 
@@ -89,11 +87,26 @@ async fn a_reload_that_removes_an_integration_frees_the_memory_for_the_others() 
     let mut world = storm().await;
     let begun = world.hook(2).requests().len();
     world.reload(Setup { hooks: vec![true; 2], ..world.setup.clone() });
-    world.at(100.0).await;
+    world.at(120.0).await;
 
     assert_eq!([0, 1].map(|index| told(&world, index).len()), [GROUPS; 2]);
     assert_eq!(world.hook(2).requests().len(), begun);
     assert_eq!(world.metric("notifications_in_flight"), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_is_charged_for_each_of_its_integrations_also_after_a_reload() {
+    let mut world = World::new(Setup { group_by: vec!["alertname"], ..Setup::new(1.0, 5.0, 3600.0) });
+    world.fire(&["a", "b"]);
+    assert_eq!(world.dispatcher.groups_bytes(), 2 * (2 << 10));
+
+    world.reload(Setup { hooks: vec![true; 5], ..world.setup.clone() });
+    assert_eq!(world.dispatcher.groups_bytes(), 2 * (6 << 10));
+
+    world.at(2.0).await;
+    world.resolve(&["a", "b"]);
+    world.at(20.0).await;
+    assert_eq!(world.dispatcher.groups_bytes(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -115,5 +128,5 @@ async fn the_fallback_hears_of_a_message_that_has_waited_a_minute_for_memory() {
     world.at(131.0).await;
     assert!(world.hook(0).requests().iter().all(|request| request.firing != ["late"]));
     let texts = format!("{:?}", alarm().unwrap().annotations);
-    assert!(texts.contains("wait for memory"), "{texts}");
+    assert!(texts.contains("wait behind others"), "{texts}");
 }

@@ -57,11 +57,11 @@ async fn a_peers_request_in_flight_postpones_the_send_deadline_up_to_a_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_attempt_that_gets_no_slot_is_forced_at_the_send_deadline() {
+async fn an_idle_integration_sends_at_once_however_small_its_share_is() {
     let w = World::new(Setup { open_files_max: Some(0), ..Setup::new(30.0, 300.0, 3600.0) });
     w.fire(&["a"]);
     w.at(100.0).await;
-    assert_eq!((w.hook(0).accepted(), w.metric(FORCED)), at("36.0", 1));
+    assert_eq!((w.hook(0).accepted(), w.metric(FORCED)), at("30.0", 0));
 }
 
 #[tokio::test(start_paused = true)]

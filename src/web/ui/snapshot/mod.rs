@@ -69,11 +69,13 @@ impl Snapshot {
         let now = sources.clock.now();
         let inhibitor = sources.dispatcher.inhibitor();
         let expected = Expectations::of(&sources.config.load().config.route);
+        let infos = sources.dispatcher.each_group_snapshot(now);
+        let (_, groups_max) = infos.size_hint();
         let mut snapshot = Snapshot {
             now,
             may_acknowledge: sources.silences.may_acknowledge(),
             alerts: Vec::with_capacity(sources.alerts.len()),
-            groups: Vec::new(),
+            groups: Vec::with_capacity(groups_max.unwrap_or(0)),
             expired: BTreeMap::new(),
             by_fingerprint: FingerprintMap::with_capacity_and_hasher(sources.alerts.len(), Default::default()),
             silences: HashMap::new(),
@@ -84,7 +86,7 @@ impl Snapshot {
             firing: 0,
         };
 
-        for mut info in sources.dispatcher.group_snapshots(now) {
+        for mut info in infos {
             let entries = std::mem::take(&mut info.entries);
             let index = snapshot.groups.len();
             let unmuted = info.muted_by.is_none();
@@ -479,6 +481,24 @@ mod tests {
         tokio::time::advance(STALE_AGE_MAX + Duration::from_millis(1)).await;
         let (snapshot, refresh) = cache.stale_snapshot().await;
         assert!(count(&snapshot) == 10 && refresh.is_none());
+    }
+
+    /// The memory plan counts on this.
+    #[tokio::test(start_paused = true)]
+    async fn a_snapshot_takes_less_than_a_third_of_what_its_alerts_are_charged() {
+        for group_by in ["alertname", "'...'"] {
+            let api = api(&CONFIG.replace("alertname", group_by));
+            post_many(&api, "a", 1100).await;
+            let snapshot = SnapshotCache::new(&api).snapshot().await;
+
+            let members: usize = snapshot.groups.iter().map(|group| group.members.capacity()).sum();
+            let bytes = snapshot.alerts.capacity() * size_of::<ShownAlert>()
+                + snapshot.by_fingerprint.capacity() * size_of::<(Fingerprint, usize)>()
+                + snapshot.groups.capacity() * size_of::<Group>()
+                + members * size_of::<usize>();
+            assert_eq!(snapshot.groups.capacity(), snapshot.groups.len());
+            assert!(bytes < api.alerts.memory_used() / 3, "{bytes} of {} bytes", api.alerts.memory_used());
+        }
     }
 
     #[tokio::test(start_paused = true)]

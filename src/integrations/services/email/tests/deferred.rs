@@ -81,7 +81,7 @@ impl Office {
     fn keep(&self, name: &str, bytes: usize) {
         let to = address::parse_list(&format!("{name}@example.org")).unwrap();
         let text = "x".repeat(bytes);
-        let message = Message { from: to[0].clone(), to: to.clone(), text, is_whole: true, receiver: "team".into() };
+        let message = Message { from: to[0].clone(), to: to.clone(), text, receiver: "team".into() };
         self.kept_mails.keep(Arc::clone(&self.email), message, to, Box::new(|| false));
     }
 

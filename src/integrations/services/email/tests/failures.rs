@@ -245,7 +245,7 @@ async fn an_unexpected_prompt_ends_the_exchange_without_the_password() {
 }
 
 #[tokio::test]
-async fn bad_templates_and_addresses_fail_permanently_before_connecting() {
+async fn bad_templates_and_addresses_fail_permanently_and_no_mail_is_begun() {
     let config = settings();
     let cases = [
         (EmailConfig { from: "{{ nope }}".into(), ..config.clone() }, "execute 'from' template: "),
@@ -267,8 +267,15 @@ async fn bad_templates_and_addresses_fail_permanently_before_connecting() {
         let error = send(&server, config).await.unwrap_err();
         assert!(error.message.starts_with(message), "{error:?}");
         assert_eq!((error.progress, error.retry), (Progress::NotSent, false));
-        assert!(server.received().is_empty());
+        assert_eq!(server.received_until_quit().await, ["EHLO mon.example.org", "QUIT"]);
     }
+}
+
+#[tokio::test]
+async fn no_mail_is_composed_for_a_server_that_does_not_greet() {
+    let script = Script { acts: vec![("CONNECT", Act::Close)], ..Script::default() };
+    let error = failure(script, EmailConfig { to: "{{ nope }}".into(), ..settings() }).await;
+    assert!(error.retry && error.message.starts_with("create SMTP client: "), "{error:?}");
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ fn mail(templates: &Templates, config: &EmailConfig, job: &str) -> Message {
     let notification = notification(job);
     let random = Random::seeded(7);
     let inputs = Inputs { templates, notification: &notification, now: moment(), random: &random, hostname: "node-1" };
-    compose(config, &inputs, None).unwrap()
+    compose(config, &inputs, usize::MAX).unwrap()
 }
 
 /// Splits a mail into its headers, as pairs of name and value, and its body.
