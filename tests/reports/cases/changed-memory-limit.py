@@ -11,7 +11,7 @@ def budget():
     return server.metric("alertmanager_alerts_memory_limit_bytes") / 2**20
 
 
-(wrap,) = limits(1, 512 << 20)
+(wrap,) = limits(1, 768 << 20)
 group = Path(wrap[-1]).parent
 limit = group / "memory.limit_in_bytes"
 if limit.exists():
@@ -22,7 +22,7 @@ if limit.exists():
     server.stop()
     inner.rmdir()
 server = Server(QUIET, wrap=wrap)
-for size in (128, 256):
+for size in (192, 384):
     (limit if limit.exists() else group / "memory.max").write_text(str(size << 20))
-    check(wait_for(lambda size=size: budget() == size / 4, 30), f"with {size} MiB the budget is {budget()} MiB")
+    check(wait_for(lambda size=size: budget() == size / 6, 30), f"with {size} MiB the budget is {budget()} MiB")
 done()

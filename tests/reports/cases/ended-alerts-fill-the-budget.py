@@ -1,5 +1,5 @@
 """The chat for warnings answers 404. Short warnings come and go, 50 at a time. When none fires any more, a critical alert of the same
-name has to reach the pager. The budget is a 64th of that of a pod with 256 MiB."""
+name has to reach the pager. The budget is 1 MiB."""
 
 from lib import Hook, Server, check, done
 from rules import budget

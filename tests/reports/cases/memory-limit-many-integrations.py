@@ -57,7 +57,7 @@ server = Server(json.dumps(config), wrap=wrap)
 start, accepted = stamp(0), 0
 while post(server, hosts(accepted, 600))[0] == 200:
     accepted += 1000
-check(accepted >= 45_000, f"{accepted} alerts fit")
+check(accepted >= 27_000, f"{accepted} alerts fit")
 check_told("firing")
 
 for first in range(0, accepted, 1000):

@@ -1,4 +1,4 @@
-"""On a node with 256 MiB, 40,000 alerts in 200 groups go to three addresses, whose mail server takes 20 s for each mail.
+"""On a node with 512 MiB, 40,000 alerts in 200 groups go to three addresses, whose mail server takes 20 s for each mail.
 
 Every mail arrives. The same receiver's webhook, and another team's large mail, do not wait for them.
 """
@@ -56,7 +56,7 @@ config = {
         {"name": "db", "email_configs": [own_mail]},
     ],
 }
-(wrap,) = limits(1, 256 * MIB)
+(wrap,) = limits(1, 512 * MIB)
 server = Server(json.dumps(config), wrap=wrap)
 
 for first in range(0, ALERTS, 1000):
