@@ -17,7 +17,7 @@ spec:
           exec /bin/alertmanager --config.file=/data/alertmanager.yaml --config.auto-reload --storage.path=/data \
             --shadow.of=http://alertmanager-main-0.alertmanager-operated:9093 --cluster.label=monitoring/main \
             --web.listen-address=127.0.0.1:9095
-      resources: {limits: {memory: 256Mi}}
+      resources: {requests: {memory: 256Mi}, limits: {memory: 512Mi}}
       volumeMounts:
         - {name: config, mountPath: /etc/alertmanager/config, readOnly: true}
         - {name: data, mountPath: /data}

@@ -97,11 +97,11 @@ spec:
             requests:
               # Far more than it uses: the request is its share when the machine is busy.
               cpu: 100m
-              # As much as the limit, so that it is among the last to be evicted.
+              # More than it uses outside an alert storm, so that it is among the last to be evicted.
               memory: 256Mi
             limits:
-              # Alerts may take a quarter of it (--alerts.max-memory).
-              memory: 256Mi
+              # Alerts may take a sixth of it (--alerts.max-memory).
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -28,7 +28,7 @@ persistence:
 
 resources:
   requests: {cpu: 100m, memory: 256Mi}
-  limits: {memory: 256Mi}
+  limits: {memory: 512Mi}
 
 # Before its version 2.0, the chart asks for `/`, which renders the alerts.
 livenessProbe:

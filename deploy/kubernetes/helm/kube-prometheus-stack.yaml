@@ -23,4 +23,4 @@ alertmanager:
             requests: {storage: 1Gi}
     resources:
       requests: {cpu: 100m, memory: 256Mi}
-      limits: {memory: 256Mi}
+      limits: {memory: 512Mi}
