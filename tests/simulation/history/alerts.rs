@@ -65,6 +65,7 @@ impl Alert {
         }
     }
 
+    /// Unless a reload has moved it.
     pub fn receivers(self) -> &'static [&'static str] {
         match self.name {
             "Disk" => &[PAGER, CHAT],

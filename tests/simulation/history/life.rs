@@ -1,8 +1,8 @@
 //! What a seed decides: the configuration, and when senders post, people act, a node fails and questions are asked.
 
 use super::{
-    alerts::{Alert, CHAT, Filter, PAGER},
-    receivers::Outage,
+    alerts::{Alert, CHAT, Filter, NOBODY, PAGER, TICKETS},
+    receivers::{HANGS, Outage},
     senders::{self, Plan},
     span::{MINUTE, Ms, SECOND, Span},
 };
@@ -20,8 +20,19 @@ pub struct Life {
     pub has_fallback: bool,
     pub chat_gets_ends: bool,
     pub outages: Vec<Outage>,
+    pub moved: Option<Move>,
+    /// The name whose groups get more alerts than a decision lists.
+    pub crowded: Option<&'static str>,
     /// In the order of their times, which are whole seconds.
     pub steps: Vec<(Ms, Step)>,
+}
+
+/// A reload that routes the alerts of one name to one receiver.
+#[derive(Clone, Copy, Debug)]
+pub struct Move {
+    pub at: Ms,
+    pub name: &'static str,
+    pub to: &'static str,
 }
 
 #[derive(Clone, Copy)]
@@ -40,6 +51,9 @@ pub enum Step {
         is_kill: bool,
     },
     Up,
+    Reload,
+    /// Posts 300 more alerts of this name, which fire to the end.
+    Crowd(&'static str),
     Ask(Question),
 }
 
@@ -55,6 +69,7 @@ pub enum Edit {
 pub struct Question {
     pub node: usize,
     pub filter: Filter,
+    pub receiver: Option<&'static str>,
     pub since: Ms,
     pub until: Option<Ms>,
 }
@@ -76,6 +91,8 @@ impl Life {
             has_fallback: false,
             chat_gets_ends: true,
             outages: Vec::new(),
+            moved: None,
+            crowded: None,
             steps: Vec::new(),
         }
     }
@@ -107,6 +124,69 @@ impl Life {
         life.draw_questions(rng, &alerts);
         life.steps.sort_by_key(|(at, _)| *at);
         life
+    }
+
+    /// Perhaps adds a reload, lets receivers hang and crowds a group, and asks about single receivers.
+    pub fn twisted(mut self, seed: u64) -> Life {
+        let rng = &mut Rng::new(seed, 2);
+        let posts = Vec::from_iter(self.steps.iter().filter_map(|(at, step)| match step {
+            Step::Post(plan) => Some((*at, plan.alert.name)),
+            _ => None,
+        }));
+
+        for outage in self.outages.iter_mut().filter(|_| rng.chance(20)) {
+            outage.status = HANGS;
+        }
+
+        let questions = Vec::from_iter(self.steps.iter().filter_map(|(at, step)| match step {
+            Step::Ask(question) => Some((*at, *question)),
+            _ => None,
+        }));
+        for (at, question) in questions.into_iter().filter(|_| rng.chance(20)).collect::<Vec<_>>() {
+            let receiver = Some(rng.pick(&[PAGER, PAGER, CHAT, CHAT, TICKETS, NOBODY]));
+            self.steps.push((at, Step::Ask(Question { receiver, ..question })));
+        }
+
+        if !posts.is_empty() && rng.chance(25) {
+            let (posted, name) = rng.pick(&posts);
+            let at = posted + rng.pick(&[2 * SECOND, 17 * SECOND, 47 * SECOND, 197 * SECOND]);
+            self.moved = Some(Move { at, name, to: rng.pick(&[PAGER, CHAT, NOBODY]) });
+            self.steps.push((at, Step::Reload));
+        }
+
+        if !posts.is_empty() && rng.chance(5) {
+            let (posted, name) = rng.pick(&posts);
+            self.crowd(name, posted + 2 * SECOND);
+        }
+        self.steps.sort_by_key(|(at, _)| *at);
+        self
+    }
+
+    fn crowd(&mut self, name: &'static str, at: Ms) {
+        // The mock decides by the position in the message what `max_alerts` cuts.
+        if Alert::new(name, "a").receivers() == [TICKETS] {
+            return;
+        }
+
+        self.crowded = Some(name);
+        self.steps.push((at, Step::Crowd(name)));
+        for (_, step) in &mut self.steps {
+            // The judge does not know the crowd, so no question may select it.
+            if let Step::Ask(Question { filter: filter @ (Filter::All | Filter::Name(_)), .. }) = step {
+                *filter = Filter::Instance("a");
+            }
+        }
+    }
+
+    /// When `alert` is routed to `receiver`.
+    pub fn routed(&self, alert: Alert, receiver: &str) -> Span {
+        let is_first = alert.receivers().contains(&receiver);
+        match self.moved.filter(|moved| moved.name == alert.name) {
+            Some(moved) if is_first && moved.to != receiver => Span { until: moved.at, ..Span::ALL },
+            Some(moved) if !is_first && moved.to == receiver => Span { from: moved.at, ..Span::ALL },
+            _ if is_first => Span::ALL,
+            _ => Span::EMPTY,
+        }
     }
 
     fn length(&self) -> Ms {
@@ -185,12 +265,13 @@ impl Life {
             let alert = rng.pick(alerts);
             let some = rng.pick(&[Filter::Name(alert.name), Filter::Instance(alert.instance)]);
             let filter = rng.pick(&[Filter::All, Filter::All, some, Filter::One(alert), Filter::One(alert)]);
-            self.steps.push((at, Step::Ask(Question { node: index % self.nodes, filter, since, until })));
+            self.steps
+                .push((at, Step::Ask(Question { node: index % self.nodes, filter, receiver: None, since, until })));
         }
     }
 
-    /// [`Alert::receivers`] and [`Alert::inhibits`] say the same.
-    pub fn config(&self) -> String {
+    /// [`Life::routed`] and [`Alert::inhibits`] say the same.
+    pub fn config(&self, is_reloaded: bool) -> String {
         let Life { group_wait, group_interval, repeat_interval, chat_gets_ends, .. } = self;
         let fallback = if self.has_fallback {
             "- {matchers: [alertname=NotificationUndelivered, receiver=pager], receiver: sms, group_by: ['...'], \
@@ -198,6 +279,10 @@ impl Life {
         } else {
             ""
         };
+        let moved = self.moved.filter(|_| is_reloaded).map_or_else(String::new, |Move { name, to, .. }| {
+            let intervals = if to == CHAT { QUIET_HOURS } else { "" };
+            format!("- {{matchers: [alertname={name}], receiver: {to}, mute_time_intervals: [{intervals}]}}")
+        });
         let (from, until) = self.quiet.map_or(("03:00".to_owned(), "04:00".to_owned()), |quiet| {
             (format!("12:{:02}", quiet.from / MINUTE), format!("12:{:02}", quiet.until / MINUTE))
         });
@@ -212,6 +297,7 @@ route:
   repeat_interval: {repeat_interval}ms
   routes:
   {fallback}
+  {moved}
   - {{matchers: [alertname=Disk], receiver: pager, continue: true}}
   - {{matchers: ['alertname=~\"Disk|Load\"'], receiver: chat, mute_time_intervals: [{QUIET_HOURS}]}}
   - {{matchers: [alertname=Queue], receiver: tickets}}

@@ -21,8 +21,8 @@ use crate::{baseline, child, number};
 
 const SEEDS: u64 = 4;
 
-fn findings_of(seed: u64, is_told: bool) -> Vec<Finding> {
-    let course = play::play(Life::drawn(seed), seed);
+fn findings_of(life: Life, seed: u64, is_told: bool) -> Vec<Finding> {
+    let course = play::play(life, seed);
     if is_told {
         course.print();
     }
@@ -49,8 +49,8 @@ fn lives_with_a_rare_coincidence_are_told_truly() {
         (6899, "a muted alert ends during the retries"),
     ];
     for (seed, what) in lives {
-        let findings = std::thread::spawn(move || findings_of(seed, false)).join().unwrap();
-        assert!(findings.is_empty(), "CARILLON_SEED={seed} {what}: {}", findings[0]);
+        let findings = std::thread::spawn(move || findings_of(Life::drawn(seed), seed, false)).join().unwrap();
+        assert!(findings.is_empty(), "the life {seed} without its twists, where {what}: {}", findings[0]);
     }
 }
 
@@ -62,7 +62,7 @@ fn each_answer_about_the_past_is_true_and_whole() {
 
     let lives = child::on_all_processors(seeds.clone().collect(), |seed| {
         // A new thread starts with the same hash keys each time, so that the seed replays.
-        let played = std::thread::spawn(move || findings_of(seed, count == 1)).join();
+        let played = std::thread::spawn(move || findings_of(Life::drawn(seed).twisted(seed), seed, count == 1)).join();
         played.unwrap_or_else(|_| vec![Finding { harm: Harm::Panic, text: String::new() }])
     });
 

@@ -79,9 +79,9 @@ impl Round {
 
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Question { node, filter, since, until } = self.question;
+        let Question { node, filter, receiver, since, until } = self.question;
         let until = until.map(|until| until.to_string()).unwrap_or_default();
-        write!(f, "{} of n{node} at {} for {filter:?} in {since}..{until}", self.source, self.asked.from)
+        write!(f, "{} of n{node} at {} for {filter:?} {receiver:?} in {since}..{until}", self.source, self.asked.from)
     }
 }
 
@@ -91,7 +91,8 @@ impl Course {
     }
 
     pub fn print(&self) {
-        println!("{}\n{} nodes, {:?}, {:?}", self.life.config(), self.life.nodes, self.fault, self.life.outages);
+        println!("{}\n{} nodes, {:?}, {:?}", self.life.config(false), self.life.nodes, self.fault, self.life.outages);
+        println!("{:?}, crowded: {:?}", self.life.moved, self.life.crowded);
         self.silences.iter().for_each(|silence| println!("{silence:?}"));
 
         let posts = self.posts.iter().map(|post| (post.at, format!("{post:?}")));
@@ -111,7 +112,8 @@ pub fn play(life: Life, seed: u64) -> Course {
     let receivers = Receivers::new(life.outages.clone());
     let shared = receivers.clone();
     let is_calm = !life.has_fault();
-    let site = Site::warmed_up(life.nodes, &life.config(), is_calm, seed, Some(Box::new(move |_, _| shared.clone())));
+    let site =
+        Site::warmed_up(life.nodes, &life.config(false), is_calm, seed, Some(Box::new(move |_, _| shared.clone())));
 
     let steps = life.steps.clone();
     let mut player = Player { site, course: Course::new(life) };
@@ -161,6 +163,12 @@ impl Player {
             Step::Up => {
                 self.site.start();
                 self.course.fault.as_mut().unwrap().down.until = now;
+            }
+            Step::Reload => self.site.reload(&self.course.life.config(true)),
+            Step::Crowd(name) => {
+                let labels = |number| json!({"alertname": name, "instance": format!("crowd-{number}")});
+                let alert = |number| json!({"labels": labels(number), "endsAt": written(Span::ALL.until)});
+                self.site.post_alerts(&(0..300).map(alert).collect());
             }
             Step::Ask(question) => self.ask(question),
         }
@@ -252,13 +260,13 @@ impl Player {
         let is_quick = timeline.asked.length() < SECOND;
         let report = is_quick.then(|| self.answer("report", question));
         let whole = Question { since: 0, until: None, ..question };
-        let has_why = is_quick && matches!(question.filter, Filter::One(_));
+        let has_why = is_quick && question.receiver.is_none() && matches!(question.filter, Filter::One(_));
         let whole_and_why = has_why.then(|| ["timeline", "why"].map(|source| self.answer(source, whole)));
         self.course.rounds.push(Round { timeline, report, whole_and_why });
     }
 
     fn answer(&mut self, source: &'static str, question: Question) -> Answer {
-        let Question { node, filter, since, until } = question;
+        let Question { node, filter, receiver, since, until } = question;
         let mut query = format!("format=json&since={}", written(since));
         let from = self.now();
 
@@ -268,6 +276,7 @@ impl Player {
             serde_json::from_str(&page).unwrap_or_default()
         } else {
             query.extend(until.map(|until| format!("&until={}", written(until))));
+            query.extend(receiver.map(|receiver| format!("&receiver={receiver}")));
             query.extend(filter.pairs().into_iter().map(|(name, value)| format!("&filter={name}%3D{value}")));
             self.site.ok(node, "GET", &format!("/carillon/{source}?{query}"), &Value::Null)
         };

@@ -13,6 +13,9 @@ use super::{
     span::{self, Ms, Span},
 };
 
+/// The status of an outage in which the receiver does not answer.
+pub const HANGS: u16 = 0;
+
 #[derive(Clone, Debug)]
 pub struct Outage {
     pub receiver: &'static str,
@@ -54,6 +57,10 @@ impl Request {
     pub fn is_accepted(&self) -> bool {
         self.refusal.is_none()
     }
+
+    pub fn hangs(&self) -> bool {
+        self.refusal == Some(HANGS)
+    }
 }
 
 pub struct Receivers {
@@ -77,6 +84,9 @@ impl Notifier for Receivers {
         let says_repeat = notification.reason == Reason::RepeatIntervalElapsed;
         let mentions = mentions(notification, receiver);
         self.requests.lock().push(Request { at, receiver, refusal, says_repeat, mentions });
+        if refusal == Some(HANGS) {
+            return Box::pin(std::future::pending());
+        }
         Box::pin(std::future::ready(refusal.map_or_else(|| Ok(Receipt::default()), |status| Err(error(status)))))
     }
 }

@@ -37,6 +37,8 @@ pub struct Span {
 impl Span {
     pub const EMPTY: Span = Span::new(0, -1000 * MINUTE);
 
+    pub const ALL: Span = Span::new(-1000 * MINUTE, 1000 * MINUTE);
+
     pub const fn new(from: Ms, until: Ms) -> Span {
         Span { from, until }
     }

@@ -1,11 +1,11 @@
 //! What had really happened when one answer was given, and how much of it belongs into that answer.
 
 use super::{
-    alerts::{Alert, CHAT, FALLBACK, Filter, NOBODY},
+    alerts::{Alert, CHAT, FALLBACK, Filter, NOBODY, RECEIVERS},
     firings::{Firing, firings},
     life::{QUIET_HOURS, Question},
     play::{Answer, Course, Fault, Post},
-    receivers::Request,
+    receivers::{HANGS, Request},
     senders::JOB_INTERVAL,
     span::{MINUTE, Ms, SECOND, Span},
 };
@@ -20,6 +20,9 @@ const REJOINED: Ms = 30 * SECOND;
 const GRACE: Ms = 2 * MINUTE;
 /// After a fault, an alert that has expired may be held for so long.
 const HOLD: Ms = 17 * MINUTE;
+
+/// A request that hangs is given up after so long at the latest.
+const HANG_MAX: Ms = 10 * MINUTE;
 
 /// Whether something belongs into an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +93,11 @@ impl<'c> Truth<'c> {
         }
     }
 
+    /// Whether decisions list all alerts of their groups. If not, events may lack, but firings and outcomes may not.
+    pub fn lists_all(&self) -> bool {
+        self.course.life.crowded.is_none()
+    }
+
     /// A group with a firing alert is flushed in any time of this length.
     pub fn flush_within(&self) -> Ms {
         self.course.life.group_interval + 3 * TURNS
@@ -107,12 +115,31 @@ impl<'c> Truth<'c> {
         at <= self.sure_period().until || (is_posted && self.question.until.is_none())
     }
 
+    pub fn asks_for(&self, receiver: &str) -> bool {
+        self.question.receiver.is_none_or(|wanted| wanted == receiver)
+    }
+
+    /// The receivers of the question that `alert` has at any time.
+    pub fn receivers(&self, alert: Alert) -> Vec<&'static str> {
+        let is_routed = |receiver: &&str| self.course.life.routed(alert, receiver).length() >= 0;
+        RECEIVERS.into_iter().filter(is_routed).filter(|receiver| self.asks_for(receiver)).collect()
+    }
+
+    /// Whether the question's receiver had the firing. A reload may have moved it.
+    fn is_chosen(&self, firing: &Firing) -> Belongs {
+        let Some(receiver) = self.question.receiver else { return Belongs::Yes };
+        let routed = self.course.life.routed(firing.alert, receiver);
+        let is_sure = routed.widened(-TOLERANCE).has(firing.held.from) && self.fault.is_none_or(|_| routed.has(0));
+        Belongs::of(routed.length() >= 0, is_sure)
+    }
+
     pub fn has_start(&self, firing: &Firing) -> Belongs {
         let lasts = Span::new(firing.start, firing.end.until);
         Belongs::of(
             self.question.filter.matches(firing.alert) && self.period.widened(TOLERANCE).meets(lasts),
             self.is_before_the_end(firing.start, true) && firing.end.from >= self.sure_period().from,
         )
+        .min(self.is_chosen(firing))
     }
 
     pub fn has_end(&self, firing: &Firing) -> Belongs {
@@ -120,11 +147,21 @@ impl<'c> Truth<'c> {
             self.question.filter.matches(firing.alert) && self.period.widened(TOLERANCE).meets(firing.end),
             self.is_before_the_end(firing.end.until, firing.is_resolved) && firing.end.from >= self.sure_period().from,
         )
+        .min(self.is_chosen(firing))
     }
 
     pub fn has_request(&self, request: &Request) -> Belongs {
         let matching = || request.mentions.iter().filter(|mention| self.question.filter.matches(mention.alert));
         let is_unfiltered = matches!(self.question.filter, Filter::All);
+        if !self.asks_for(request.receiver) {
+            return Belongs::No;
+        }
+        // A request that hangs is recorded when it is given up, unless its node stops first.
+        if request.hangs() {
+            let may_end = Span::new(request.at, request.at + HANG_MAX);
+            return Belongs::of(self.period.meets(may_end) && (is_unfiltered || matching().next().is_some()), false);
+        }
+
         Belongs::of(
             self.period.widened(TOLERANCE).has(request.at) && (is_unfiltered || matching().next().is_some()),
             self.sure_period().has(request.at) && (is_unfiltered || matching().any(|mention| !mention.is_cut)),
@@ -212,15 +249,24 @@ impl<'c> Truth<'c> {
         Some(Span::new(fault.down.from, fault.down.until + GRACE))
     }
 
+    /// The times in which a request to `receiver` may hang. No decision is recorded meanwhile.
+    pub fn hangs(&self, receiver: &str) -> Vec<Span> {
+        let outages = self.course.life.outages.iter().filter(|it| it.receiver == receiver && it.status == HANGS);
+        outages.map(|outage| Span::new(outage.during.from, outage.during.until + HANG_MAX)).collect()
+    }
+
     /// Some of the flushes that saw the firing: the first of a new group, those that a first attempt gives away, and
     /// the ones that follow them at `group_interval`.
     pub fn known_flushes(&self, firing: &Firing, receiver: &str) -> Vec<Ms> {
         let life = &self.course.life;
-        let undisturbed = Span::new(0, self.fault.map_or(self.now, |fault| fault.down.from));
+        let hangs = self.hangs(receiver).into_iter().map(|span| span.from);
+        let upsets = hangs.chain(self.fault.map(|fault| fault.down.from)).chain(life.moved.map(|moved| moved.at));
+        let undisturbed = Span::new(0, upsets.fold(self.now, Ms::min)).within(life.routed(firing.alert, receiver));
         let held = firing.held_without_break().within(undisturbed).widened(-TURNS);
 
         let first_post = self.course.posts.iter().find(|post| post.alert.name == firing.alert.name);
         let is_first = first_post.is_some_and(|post| (post.alert, post.at) == (firing.alert, firing.held.from));
+        let is_first = is_first && life.crowded != Some(firing.alert.name);
         let mut seen = Vec::from_iter(is_first.then_some(firing.held.from + life.group_wait));
 
         let mut is_retry = false;
@@ -260,7 +306,11 @@ impl<'c> Truth<'c> {
         if let Some(quiet) = self.course.life.quiet.filter(|_| receiver == CHAT) {
             all.push(Cover { kind: "time interval", name: QUIET_HOURS.to_owned(), possible: quiet, sure: quiet });
         }
-        all
+
+        let routed = self.course.life.routed(alert, receiver);
+        all.into_iter()
+            .map(|cover| Cover { possible: cover.possible.within(routed), sure: cover.sure.within(routed), ..cover })
+            .collect()
     }
 
     // Who was told.
@@ -279,14 +329,11 @@ impl<'c> Truth<'c> {
 
     pub fn tellings(&self, firing: &Firing) -> Vec<Telling> {
         let mut all = Vec::new();
-        for request in self.requests.iter().filter(|request| request.is_accepted()) {
+        for request in self.requests.iter().filter(|request| request.is_accepted() && self.asks_for(request.receiver)) {
             let Some(mention) = request.mention(firing.alert) else { continue };
-            let belongs = if request.receiver == FALLBACK {
-                self.is_reported(firing, Span::new(mention.starts_at, request.at))
-            } else {
-                // Only the node that sent a message knows what was cut.
-                Belongs::of(self.was_in(firing, request) && (!mention.is_cut || self.may_lack), !mention.is_cut)
-            };
+            // Only the node that sent a message knows what was cut.
+            let has_it = request.receiver != FALLBACK && self.was_in(firing, request);
+            let belongs = Belongs::of(has_it && (!mention.is_cut || self.may_lack), !mention.is_cut);
 
             let is_sure = belongs == Belongs::Yes && request.at < self.now - TOLERANCE;
             all.extend((belongs > Belongs::No).then_some(Telling {
@@ -297,7 +344,7 @@ impl<'c> Truth<'c> {
         }
 
         // A receiver that still has the firing before as open needs no message, and no cause would be true.
-        for &receiver in firing.alert.receivers().iter().filter(|receiver| **receiver != NOBODY) {
+        for receiver in self.receivers(firing.alert).into_iter().filter(|receiver| *receiver != NOBODY) {
             let earlier =
                 self.requests.iter().filter(|it| it.receiver == receiver && it.at <= firing.held.from + TURNS);
             let mentions =
@@ -308,19 +355,5 @@ impl<'c> Truth<'c> {
             }
         }
         all
-    }
-
-    /// Whether an alarm that lists the alert means this firing. `alarm` lasts from its start to its message, and names
-    /// no firing, so it may mean any from the one that had failed to the latest.
-    fn is_reported(&self, firing: &Firing, alarm: Span) -> Belongs {
-        let begun_by = |at: Ms| self.firings_of(firing.alert).rfind(|one| !one.was_never_held() && one.held.from <= at);
-        let first = begun_by(alarm.from - self.flush_within()).map_or(0, |one| one.held.from);
-        let has_failed = |one: &Firing| {
-            self.requests.iter().any(|it| !it.is_accepted() && it.at <= alarm.until && self.was_in(one, it))
-        };
-
-        let recent = self.firings_of(firing.alert).filter(|one| (first..=alarm.until).contains(&one.held.from));
-        let candidates = Vec::from_iter(recent.skip_while(|one| !has_failed(one)));
-        Belongs::of(candidates.iter().any(|one| std::ptr::eq(*one, firing)), candidates.len() == 1)
     }
 }

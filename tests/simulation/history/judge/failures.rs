@@ -48,7 +48,10 @@ pub fn check(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
         let failed = lines.iter().filter(|line| line.kind == "failed" && line.may_be_for(receiver));
         let (single, folded): (Vec<_>, Vec<_>) = failed.partition(|line| line.count == 1);
         let all = Vec::from_iter(single.into_iter().map(Series::of));
-        all.iter().for_each(|series| check_series(truth, receiver, series, verdict));
+        // The receiver does not learn when a node gives up a request that hangs.
+        let hangs = truth.hangs(receiver);
+        let answered = all.iter().filter(|series| !hangs.iter().any(|span| span.meets(series.during)));
+        answered.for_each(|series| check_series(truth, receiver, series, verdict));
 
         let refused = || truth.requests.iter().filter(|it| it.receiver == receiver && !it.is_accepted());
         let [least, most] =

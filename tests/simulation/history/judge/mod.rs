@@ -5,6 +5,7 @@ mod firings;
 mod lines;
 mod mutes;
 mod notifications;
+mod reasons;
 mod report;
 mod summary;
 mod tests;
@@ -16,7 +17,8 @@ use std::fmt;
 use self::lines::Line;
 use super::{
     play::{Answer, Course, Round},
-    truth::Truth,
+    span::Span,
+    truth::{TURNS, Truth},
 };
 
 /// An event at the wrong time is both lost and invented.
@@ -47,6 +49,9 @@ pub enum Harm {
     UntoldInvented,
     UntoldOutOfOrder,
     WrongCause,
+    /// Why gives a firing a false time or reason for a receiver, or none.
+    WrongReason,
+    WrongReload,
     /// Nobody was told of a firing, and the judge knows no reason. Then a page is lost, whatever the answer says.
     NoTrueCause,
     /// An answer has no `summary` or no `untold`.
@@ -98,7 +103,9 @@ pub fn judge(course: &Course, round: &Round) -> Vec<Finding> {
 
     if let Some(answer) = &round.report {
         all.extend(findings(course, answer, |truth, verdict| {
-            report::check(truth, verdict);
+            if truth.lists_all() {
+                report::check(truth, verdict);
+            }
             untold::check(truth, verdict);
             gaps(truth, verdict);
         }));
@@ -107,8 +114,11 @@ pub fn judge(course: &Course, round: &Round) -> Vec<Finding> {
     if let Some([whole, why]) = &round.whole_and_why {
         let lines = Line::all_of(&whole.body);
         all.extend(findings(course, whole, timeline));
-        all.extend(findings(course, &round.timeline, |truth, verdict| mutes::check_part(truth, &lines, verdict)));
-        all.extend(findings(course, why, |truth, verdict| why::check(truth, &lines, verdict)));
+        all.extend(findings(course, why, reasons::check));
+        if Truth::at(course, why).lists_all() {
+            all.extend(findings(course, &round.timeline, |truth, verdict| mutes::check_part(truth, &lines, verdict)));
+            all.extend(findings(course, why, |truth, verdict| why::check(truth, &lines, verdict)));
+        }
     }
     all
 }
@@ -116,18 +126,37 @@ pub fn judge(course: &Course, round: &Round) -> Vec<Finding> {
 fn timeline(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
     let lines = Line::all_of(&truth.answer.body);
     firings::check(truth, &lines, verdict);
-    notifications::check(truth, &lines, verdict);
-    failures::check(truth, &lines, verdict);
-    mutes::check(truth, &lines, verdict);
+    if truth.lists_all() {
+        notifications::check(truth, &lines, verdict);
+        failures::check(truth, &lines, verdict);
+        mutes::check(truth, &lines, verdict);
+    }
+    reloads(truth, &lines, verdict);
     summary::check(truth, verdict);
     untold::check(truth, verdict);
     gaps(truth, verdict);
 }
 
+fn reloads(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
+    let reload = truth.course.life.moved.map(|moved| moved.at);
+    let listed = Vec::from_iter(lines.iter().filter(|line| line.kind == "reloaded"));
+    // Questions before it delay a step.
+    let is_true = |line: &&Line<'_>| reload.is_some_and(|at| (at..=at + TURNS).contains(&line.at));
+    if !listed.iter().all(is_true) {
+        verdict.wrong(Harm::WrongReload, &listed);
+    }
+
+    let is_in_period = reload.is_some_and(|at| truth.sure_period().has_all_of(Span::new(at, at + TURNS)));
+    let has_firing = lines.iter().any(|line| ["fired", "firing"].contains(&line.kind));
+    if is_in_period && has_firing && truth.fault.is_none() && listed.is_empty() {
+        verdict.wrong(Harm::WrongReload, reload);
+    }
+}
+
 /// No question reaches back to before the start of the nodes.
 fn gaps(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
     let gaps = &truth.answer.body["gaps"];
-    if truth.fault.is_none() && gaps.as_array().is_none_or(|gaps| !gaps.is_empty()) {
+    if truth.fault.is_none() && truth.lists_all() && gaps.as_array().is_none_or(|gaps| !gaps.is_empty()) {
         verdict.wrong(Harm::NeedlessGap, gaps);
     }
 }

@@ -5,7 +5,7 @@ use super::{
     lines::{Line, list, text},
 };
 use crate::history::{
-    alerts::{Alert, NOBODY},
+    alerts::{Alert, NOBODY, RECEIVERS},
     firings::Firing,
     span::{MINUTE, Ms, Span},
     truth::{Cover, TOLERANCE, TURNS, Truth},
@@ -56,7 +56,7 @@ pub fn check(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
 
     let asked_for = truth.firings.iter().filter(|firing| truth.question.filter.matches(firing.alert));
     for firing in asked_for.filter(|firing| !truth.is_unknowable(firing.alert)) {
-        for receiver in firing.alert.receivers().iter().filter(|receiver| **receiver != NOBODY) {
+        for receiver in truth.receivers(firing.alert).into_iter().filter(|receiver| *receiver != NOBODY) {
             check_listed(truth, lines, firing, receiver, verdict);
         }
     }
@@ -64,7 +64,7 @@ pub fn check(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
 
 /// The covers that the line gives as its cause, of the receivers that it names.
 fn causes(truth: &Truth<'_>, line: &Line<'_>, alert: Alert) -> Vec<Cover> {
-    let receivers = alert.receivers().iter().filter(|receiver| line.may_be_for(receiver));
+    let receivers = truth.receivers(alert).into_iter().filter(|receiver| line.may_be_for(receiver));
     receivers.flat_map(|receiver| truth.covers(alert, receiver)).filter(|cover| is_cause(line, cover)).collect()
 }
 
@@ -73,11 +73,16 @@ fn causes(truth: &Truth<'_>, line: &Line<'_>, alert: Alert) -> Vec<Cover> {
 fn flush_of(truth: &Truth<'_>, at: Span) -> Span {
     let is_clipped = at.from <= truth.period.from + TOLERANCE
         || truth.question.until.is_some_and(|until| (at.until - until).abs() <= TOLERANCE);
-    let is_retry = truth.requests.iter().any(|retry| {
-        let before = Span::new(retry.at - 2 * MINUTE, retry.at - 1);
-        at.widened(TOLERANCE).has(retry.at)
-            && truth.requests.iter().any(|it| it.receiver == retry.receiver && !it.is_accepted() && before.has(it.at))
-    });
+    let is_after_hang = RECEIVERS.into_iter().flat_map(|receiver| truth.hangs(receiver)).any(|span| span.meets(at));
+    let is_retry = is_after_hang
+        || truth.requests.iter().any(|retry| {
+            let before = Span::new(retry.at - 2 * MINUTE, retry.at - 1);
+            at.widened(TOLERANCE).has(retry.at)
+                && truth
+                    .requests
+                    .iter()
+                    .any(|it| it.receiver == retry.receiver && !it.is_accepted() && before.has(it.at))
+        });
     Span::new(at.from - if is_clipped || is_retry { truth.flush_within() } else { TURNS }, at.until + TURNS)
 }
 
@@ -96,7 +101,10 @@ fn is_true(truth: &Truth<'_>, line: &Line<'_>) -> bool {
         && line.alerts.iter().all(|alert| was_muted(*alert, line.begins()))
         && line.alerts.iter().any(|alert| was_muted(*alert, Span::at(line.at)))
         && line.last().is_none_or(|last| line.alerts.iter().any(|alert| was_muted(*alert, Span::at(last))))
-        && line.receivers.iter().all(|receiver| line.alerts.iter().any(|alert| alert.receivers().contains(receiver)))
+        && line
+            .receivers
+            .iter()
+            .all(|receiver| line.alerts.iter().any(|alert| truth.receivers(*alert).contains(receiver)))
         && names(line).all(is_cover)
 }
 
@@ -114,7 +122,7 @@ fn check_span(truth: &Truth<'_>, line: &Line<'_>, alert: Alert, verdict: &mut Ve
         verdict.wrong(Harm::SpansEnd, line);
     }
 
-    let mut receivers = alert.receivers().iter().filter(|receiver| line.may_be_for(receiver));
+    let mut receivers = truth.receivers(alert).into_iter().filter(|receiver| line.may_be_for(receiver));
     let inner = during.widened(-TOLERANCE);
     if receivers.all(|receiver| deliveries(truth, alert, receiver).into_iter().any(|at| inner.has(at))) {
         verdict.lacks(Harm::SpansDelivery, line);
@@ -140,7 +148,7 @@ fn check_listed(truth: &Truth<'_>, lines: &[Line<'_>], firing: &Firing, receiver
         let muted = cover.sure.within(firing.held_without_break()).within(truth.sure_period()).widened(-TURNS);
         let is_lost = |flush: &Ms| muted.has(*flush) && !listed.iter().any(|span| span.widened(TURNS).has(*flush));
 
-        let hole = muted.longest_hole(listed.iter().copied().chain(truth.standstill()));
+        let hole = muted.longest_hole(listed.iter().copied().chain(truth.standstill()).chain(truth.hangs(receiver)));
         if hole > truth.flush_within() || flushes.iter().any(is_lost) {
             verdict.lacks(Harm::MuteLost, (firing.alert, receiver, cover.kind, muted));
         }

@@ -66,6 +66,7 @@ impl Named<'_> {
             ("severity", self.possible.iter().all(|firing| row["severity"] == firing.alert.severity())),
             ("firstFiredAt", began.is_some() && is_first(began, possible, sure)),
             ("notifiedAt", self.has_first_telling(row)),
+            ("lastEndedAt", self.has_last_end(row)),
             ("acknowledgedBy", self.has_acknowledgement(row)),
         ];
         fields.into_iter().find(|(_, is_right)| !is_right).map(|(field, _)| field)
@@ -79,6 +80,21 @@ impl Named<'_> {
             possible.filter(|telling| row["receiver"] == telling.receiver).map(|telling| telling.at),
             sure.filter(|telling| telling.is_sure).map(|telling| telling.at),
         )
+    }
+
+    fn has_last_end(&self, row: &Value) -> bool {
+        let running = |all: &[&Firing], most| all.iter().filter(|it| self.truth.has_ended(it) <= most).count();
+        let counts = running(&self.sure, Belongs::No)..=running(&self.possible, Belongs::Maybe);
+        let still_firing = row["stillFiring"].as_u64().unwrap_or(0) as usize;
+
+        let is_last = |said: Ms| {
+            self.possible.iter().any(|firing| firing.end.widened(TOLERANCE).has(said))
+                && self.sure.iter().all(|firing| firing.end.from <= said + TOLERANCE)
+        };
+        match span::read(&row["lastEndedAt"]) {
+            Some(said) => still_firing == 0 && is_last(said),
+            None => self.truth.may_lack || (still_firing > 0 && counts.contains(&still_firing)),
+        }
     }
 
     fn has_acknowledgement(&self, row: &Value) -> bool {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Harm, judge};
 use crate::history::{
-    alerts::{Alert, FALLBACK, Filter, PAGER},
+    alerts::{Alert, FALLBACK, Filter, NOBODY, PAGER},
     life::{Life, Question},
     play::{Answer, Course, Fault, Post, Round, Silence},
     receivers::{Mention, Request, error_text},
@@ -80,7 +80,7 @@ fn line(at: Ms, kind: &str, mut fields: Value) -> Value {
 fn untold() -> Value {
     json!([{
         "labels": JOB.labels(), "startsAt": time(1300), "endsAt": time(1900),
-        "cause": "silence", "silence": "s1", "author": "minh",
+        "cause": "silence", "receiver": PAGER, "silence": "s1", "author": "minh",
     }])
 }
 
@@ -99,10 +99,11 @@ fn timeline() -> Value {
         "gaps": [],
         "summary": [{
             "alertname": "Job", "severity": "warning", "firings": 2, "firstFiredAt": time(10),
-            "notifiedAt": time(90), "receiver": FALLBACK,
+            "notifiedAt": time(100), "receiver": PAGER, "lastEndedAt": time(1900),
         }],
         "untold": untold(),
         "untoldCount": 1,
+        "untoldSections": [{"lines": [{"count": 1}]}],
         "events": [
             plain(10, "fired"), failed(40, 40, 1, 401), failed(50, 70, 3, 503), notified(90, FALLBACK),
             muted(340, 640, "s0"), notified(100, PAGER), notified(940, PAGER), plain(1000, "resolved"),
@@ -113,13 +114,16 @@ fn timeline() -> Value {
 
 fn report() -> Value {
     let mut untold = untold();
-    let rack = json!({"labels": RACK.labels(), "startsAt": time(20), "endsAt": time(100), "cause": "no integration"});
+    let rack = json!({
+        "labels": RACK.labels(), "startsAt": time(20), "endsAt": time(100), "cause": "no integration", "receiver": NOBODY,
+    });
     untold.as_array_mut().unwrap().insert(0, rack);
 
     json!({
         "gaps": [],
         "untold": untold,
         "untoldCount": 2,
+        "untoldSections": [{"lines": [{"count": 2}]}],
         "total": {"firing": 3, "resolved": 1, "failedAttempts": 4},
         "receivers": [
             {"receiver": PAGER, "firing": 2, "resolved": 1, "failedAttempts": 4},
@@ -140,7 +144,14 @@ fn why() -> Value {
         (1300, "Fired"),
         (1900, "Resolved after 10 min"),
     ];
-    json!({"gaps": [], "events": events.map(|(at, text)| json!({"timestamp": time(at), "text": text}))})
+    json!({
+        "gaps": [],
+        "events": events.map(|(at, text)| json!({"timestamp": time(at), "text": text})),
+        "firings": [
+            {"startsAt": time(10), "endsAt": time(1000), "receiver": PAGER, "notifiedAt": time(100)},
+            {"startsAt": time(1300), "endsAt": time(1900), "receiver": PAGER, "reason": "silenced by minh"},
+        ],
+    })
 }
 
 struct Case {
@@ -178,7 +189,7 @@ fn harms(tamper: impl FnOnce(&mut Case)) -> BTreeSet<Harm> {
 
     let posts = case.course.posts.len();
     let answer = |source, filter, body| {
-        let question = Question { node: 0, filter, since: 0, until: None };
+        let question = Question { node: 0, filter, receiver: None, since: 0, until: None };
         Answer { source, question, asked: Span::at(NOW * SECOND), posts, body }
     };
     let job = Filter::One(JOB);
@@ -233,13 +244,22 @@ fn the_judge_passes_right_answers_and_finds_each_harm() {
         (Harm::WrongSummary, |case| case.timeline["summary"] = json!([])),
         (Harm::WrongSummary, |case| case.timeline["summary"][0]["firings"] = json!(3)),
         (Harm::WrongSummary, |case| case.timeline["summary"][0]["firstFiredAt"] = time(1300)),
-        (Harm::WrongSummary, |case| case.timeline["summary"][0]["receiver"] = json!(PAGER)),
+        (Harm::WrongSummary, |case| case.timeline["summary"][0]["receiver"] = json!(FALLBACK)),
+        (Harm::WrongSummary, |case| case.timeline["summary"][0]["lastEndedAt"] = time(1000)),
         (Harm::WrongSummary, |case| case.timeline["summary"][0]["acknowledgedBy"] = json!("minh")),
         (Harm::WrongSummary, |case| case.course.silences[0].is_acknowledgement = true),
         (Harm::UntoldLost, |case| {
             remove(&mut case.report["untold"], 0);
             case.report["untoldCount"] = json!(1);
+            case.report["untoldSections"][0]["lines"][0]["count"] = json!(1);
         }),
+        // The pager refuses the first firing throughout, and the fallback's message does not hide that.
+        (Harm::UntoldLost, |case| case.course.requests[5..7].iter_mut().for_each(|it| it.refusal = Some(401))),
+        (Harm::WrongReason, |case| case.why["firings"][0]["notifiedAt"] = time(940)),
+        (Harm::WrongReason, |case| case.why["firings"][1]["reason"] = json!("the delivery failed")),
+        (Harm::WrongReason, |case| remove(&mut case.why["firings"], 0)),
+        (Harm::WrongReload, |case| case.add(500, "reloaded")),
+        (Harm::WrongCause, |case| case.report["untold"][0]["receiver"] = json!(PAGER)),
         (Harm::UntoldInvented, |case| {
             case.timeline["untold"][0]["startsAt"] = time(10);
             case.timeline["untold"][0]["endsAt"] = time(1000);

@@ -15,9 +15,10 @@ use crate::history::{
 };
 
 /// How the text of an event begins, and the kind of a timeline's line that says the same.
-const KINDS: [(&str, &str); 6] = [
+const KINDS: [(&str, &str); 7] = [
     ("Fired", "fired"),
     ("Resolved", "resolved"),
+    ("Expired", "resolved"),
     ("Delivered to", "notified"),
     ("Not sent to", "muted"),
     ("Silenced", "silence"),
