@@ -31,7 +31,10 @@ const PARTS: [(&str, &str); 6] = [
 /// The files on an alert's way through `pipeline`, each importing only from those before it.
 const FILES: [(&str, &str); 5] = [
     ("routing", "tree mismatches watches plan"),
-    ("grouping", "schedule members group timers finished groups target logs observer joining placement follow sweep"),
+    (
+        "grouping",
+        "schedule account members group timers finished groups target logs observer joining placement follow sweep",
+    ),
     ("stages", "mute content between_flushes"),
     (
         "delivery",
@@ -62,7 +65,7 @@ const ORDERS: &[(&str, &str)] = &[
     ("web/ui/silences", "last_silenced search view expire linked acknowledge"),
     ("web/ui/editor", "untouched duration repeat subject preview editor_form conflict mod undo"),
     ("web/ui/why", "dropped decision_text checks outcomes story explanation incidents verdict ended steps why_search"),
-    ("web/ui/report", "chart shift mod timeline"),
+    ("web/ui/report", "chart shift untold picture mod timeline"),
     ("web/ui/cluster", "reachability ready sharing"),
     ("web/ui/routes", "typed_labels"),
     ("web/ui/status", "receivers send_test"),

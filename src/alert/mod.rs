@@ -199,6 +199,8 @@ pub struct Entry {
     /// Until when the node waits for the alert to be posted again after a restart or a pause, as Unix time in
     /// milliseconds. The value is 0 if no such wait is set. Read it through [`Entry::grace_until`].
     grace: AtomicI64,
+    /// See [`Entry::firing_mark`].
+    firing_mark: AtomicI64,
     source: AtomicU8,
     was_restored: AtomicBool,
     /// The number of bytes that the store has charged to the memory budget for this alert.
@@ -221,6 +223,7 @@ impl Entry {
             labels: alert.labels.clone(),
             alert: Mutex::new(alert),
             grace: AtomicI64::new(0),
+            firing_mark: AtomicI64::new(0),
             source: AtomicU8::new(Source::Sender as u8),
             was_restored: AtomicBool::new(false),
             weight: AtomicU32::new(0),
@@ -256,6 +259,19 @@ impl Entry {
     /// its next firing.
     pub fn note_end(&self) {
         self.was_restored.store(false, Ordering::Relaxed);
+    }
+
+    /// Returns when the last firing that this node has noted for the history began, in microseconds since 1970, or 0 if
+    /// it has noted none. The value rises with each such firing, so groups count firings as the history does.
+    #[must_use]
+    #[inline]
+    pub fn firing_mark(&self) -> i64 {
+        self.firing_mark.load(Ordering::Relaxed)
+    }
+
+    /// Notes that a firing began `at` this time. Only the alert store calls this, under its lock.
+    pub fn mark_firing(&self, at: Time) {
+        self.firing_mark.store(at.timestamp_micros().max(self.firing_mark() + 1), Ordering::Relaxed);
     }
 
     /// Sets the end of the grace period, in which Prometheus can post the alert again after this node was down or

@@ -135,6 +135,7 @@ impl Node {
         self.telemetry.record_startup();
         opened.join_cluster(&self.api.intake).await?;
 
+        opened.decisions.record_start();
         dispatcher.start(&|| opened.state.alerts.snapshot());
         self.api.intake.keep_budget(self.api.clock.now());
         self.maintenance.start(opened);

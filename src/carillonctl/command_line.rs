@@ -168,6 +168,11 @@ fn amtool_error(error: &clap::Error) -> LineError {
             let value = text(ContextKind::InvalidValue);
             format!("enum value must be one of {}, got '{value}'", text(ContextKind::ValidValue))
         }
+        ErrorKind::ArgumentConflict if text(ContextKind::InvalidArg) != text(ContextKind::PriorArg) => {
+            let flag = |usage: &str| usage.split([' ', '=', '[']).next().unwrap_or_default().to_owned();
+            let others = Vec::from_iter(texts(ContextKind::PriorArg).iter().map(|usage| flag(usage)));
+            format!("{} cannot be used with {}", flag(&text(ContextKind::InvalidArg)), others.join(" or "))
+        }
         ErrorKind::ValueValidation => {
             let source = std::error::Error::source(error).map(ToString::to_string);
             source.unwrap_or_else(|| error.kind().to_string())
@@ -306,6 +311,7 @@ mod tests {
             (&["silence", "--no-quiet", "-q"], "flag 'quiet' cannot be repeated"),
             (&["-o", "json", "-o", "simple", "alert"], "flag 'output' cannot be repeated"),
             (&["-o", "bad", "alert"], "enum value must be one of simple,extended,json, got 'bad'"),
+            (&["report", "--shift", "--until=1h"], "--shift cannot be used with --until"),
             (&["config", "bogus"], "unexpected bogus"),
             (&["config", "routes", "bogus"], "unexpected bogus"),
             (&["template"], "must select a subcommand of 'template'"),

@@ -138,7 +138,7 @@ impl Intake {
             }
         }
         self.dispatcher.observe(changes);
-        self.dispatcher.record_firings();
+        self.dispatcher.wake_history(changes.len());
 
         // An alert may have been evicted before the dispatcher saw its change. It would then stay in its groups for
         // ever.
@@ -174,7 +174,7 @@ impl Intake {
     /// already, and no group may still contain them.
     pub fn removed(&self, gone: &[Fingerprint]) {
         self.persister.remove(gone);
-        self.dispatcher.record_firings();
+        self.dispatcher.wake_history(gone.len());
         self.dispatcher.forget(gone, |fingerprint| self.alerts.get(fingerprint));
         for fingerprint in gone {
             self.silences.forget(*fingerprint);

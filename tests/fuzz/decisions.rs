@@ -21,7 +21,7 @@ use carillon::{
     },
     history::decision_log::{
         Alert, AskPeers, Attempt, Beyond, Claim, Cursor, Decision, Decisions, DecisionsConfig, Group, Logged, Muted,
-        Outcome, Pattern, Phase, Query, Reader, Routed, Run, Signature, Slot, Status, Subject, Totals, Why,
+        Outcome, Pattern, Phase, Query, Reader, Run, Selected, Signature, Slot, Status, Subject, Totals, Why,
     },
     history::merged::{
         Depth, MergedHistory,
@@ -118,7 +118,7 @@ fn queries() -> [Query; 5] {
     [
         Query { limit: 3, ..Query::default() },
         Query {
-            firings: true,
+            records: Selected::Firings,
             fallbacks: true,
             is_exhaustive: true,
             beyond: Some(Beyond { since: Time::UNIX_EPOCH, alerts: vec![Labels::default().fingerprint()] }),
@@ -144,8 +144,9 @@ impl DecisionLog {
         let decisions = Decisions::open(CONFIG, "n1", &seam, &self.clock, &self.metrics, WriterMode::Task);
         let config = AlertsConfig { per_alertname_limit: 0, memory_max: 1 << 20, retention: CONFIG.age_max };
         let alerts = Arc::new(Alerts::new(config, &self.clock));
-        decisions.set_routes(Arc::new(|_, _| Routed { receivers: ["a".into()].into(), reaches_nobody: false }));
+        decisions.set_routes(Arc::new(|_, _| ["a".into()].into()));
         decisions.watch(&alerts);
+        decisions.record_start();
         (decisions, alerts)
     }
 
@@ -157,7 +158,7 @@ impl DecisionLog {
             let (decisions, alerts) = target.open(&disk);
             for _ in 0..rng.below(5) {
                 alerts.put(&[post(rng, target.clock.now())], target.clock.now());
-                decisions.record_firings();
+                decisions.alerts_changed(1);
             }
             let mut run = Run::default();
             for number in 0..rng.between(1, 5) as u64 {
@@ -278,7 +279,13 @@ impl Target for DecisionLog {
             );
             let now = self.clock.now();
             let history = MergedHistory::read(&reader, &Query::default(), Depth::Outcomes, now).await;
-            let options = TimelineOptions { zone: Tz::UTC, has_heartbeats: true, lines_max: 100, is_shadow: false };
+            let options = TimelineOptions {
+                zone: Tz::UTC,
+                has_heartbeats: true,
+                lines_max: 100,
+                is_shadow: false,
+                is_page: true,
+            };
             assert!(!Timeline::of(history, Time::UNIX_EPOCH, &options).text().is_empty());
 
             Self::read_all(&reader).await || (case.kind == "message" && understood)

@@ -71,7 +71,7 @@ fn the_text_has_a_line_for_each_event_with_the_login_and_outlives_a_restart() {
     for words in [
         r#" made by ana: {alertname="Hushed"} until "#,
         "  fired     Loud dc=fra\n",
-        "  notified  team (webhook[0]): firing Loud dc=fra\n",
+        "  notified  team (webhook): firing Loud dc=fra\n",
         "  muted     Hushed dc=fra; for team, silenced by ",
         r#"(author root, "two\nlines")"#,
     ] {
@@ -87,6 +87,33 @@ fn the_text_has_a_line_for_each_event_with_the_login_and_outlives_a_restart() {
 
     let decisions = server.get("/api/v2/carillon/decisions");
     assert!(decisions["decisions"].as_array().unwrap().iter().all(|it| it["receiver"] == "team"), "{decisions}");
+}
+
+#[test]
+fn a_refused_start_is_no_crash_and_a_damaged_file_is_a_gap() {
+    let hook = Hook::start();
+    let dir = dir_with(&config(&hook));
+    let text_of_a_run = || {
+        let server = Server::start(dir.path(), &[]);
+        let text = server.text("/api/v2/carillon/timeline?format=text");
+        server.stop();
+        text
+    };
+    text_of_a_run();
+
+    let file = dir.path().join("alertmanager.yml");
+    std::fs::write(&file, "route: {").unwrap();
+    assert!(Server::try_start(dir.path(), &[]).is_err());
+    std::fs::write(&file, config(&hook)).unwrap();
+    let text = text_of_a_run();
+    assert!(!text.contains("killed") && !text.contains("damaged"), "{text}");
+
+    let files = std::fs::read_dir(dir.path().join("data/decisions")).unwrap().map(|file| file.unwrap().path());
+    for file in files.filter(|file| file.to_string_lossy().contains("outcomes.")) {
+        std::fs::write(file, "no records").unwrap();
+    }
+    let text = text_of_a_run();
+    assert!(text.contains("a file is damaged"), "{text}");
 }
 
 #[test]

@@ -158,15 +158,15 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     }
 
     let shown = if form == Output::Extended { usize::MAX } else { SUBJECTS_MAX };
+    for section in &report.untold.untold_sections {
+        writeln!(out, "\n{}:\n- {}", section.heading(), section.texts(shown).join("\n- "))?;
+    }
     if report.receivers.is_empty() {
         writeln!(out, "\nNobody was notified.")?;
     } else {
         print_tables(report, &options, shown, out)?;
     }
 
-    if report.untold.untold_count > 0 {
-        writeln!(out, "\n{}:\n- {}", report.untold.title(), report.untold.lines(shown).join("\n- "))?;
-    }
     if !report.idle_receivers.is_empty() {
         let mut names = Vec::from_iter(report.idle_receivers.iter().take(shown).cloned());
         let more = report.idle_receivers.len() - names.len();

@@ -1,7 +1,7 @@
 //! Decides which file the decision log is written to, and which files are removed. Does no I/O.
 //!
 //! A file's name has its share, a sequence number and the time of its first record, so that its age is known without
-//! reading it. Releases before 0.11.0 ignore the files of firings and silences.
+//! reading it. A release ignores the files of the shares that it does not know.
 
 use std::collections::VecDeque;
 
@@ -21,11 +21,13 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 pub enum Share {
     Decisions,
     Silences,
+    /// Also has the node's breaks and reloads, and the departures of its peers.
     Firings,
+    Outcomes,
 }
 
 impl Share {
-    pub const ALL: [Share; 3] = [Share::Decisions, Share::Silences, Share::Firings];
+    pub const ALL: [Share; 4] = [Share::Decisions, Share::Silences, Share::Firings, Share::Outcomes];
 
     /// Each share has its own range of ids, so that one number says where a search through several shares continues.
     #[must_use]
@@ -43,7 +45,7 @@ impl Share {
     pub fn bounds(self, whole: Bounds) -> Bounds {
         let parts = match self {
             Share::Decisions => 1,
-            Share::Silences => 8,
+            Share::Silences | Share::Outcomes => 8,
             Share::Firings => 4,
         };
         Bounds { bytes: whole.bytes / parts, ..whole }
@@ -54,6 +56,7 @@ impl Share {
             Share::Decisions => "",
             Share::Silences => "silences.",
             Share::Firings => "firings.",
+            Share::Outcomes => "outcomes.",
         }
     }
 }

@@ -3,16 +3,17 @@
 //! The record of an end has the start too, and a running firing is taken from the alert store at each question. So
 //! whatever fired in a period is found from the period's start on, and no reader has to search further back.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use chrono::TimeDelta;
 
-use super::{
-    Break, BreakCause, CLEAN_UP_INTERVAL, Decision, Decisions, Fact, Inner, Query, RECENT, Routed, files::Share,
-    repeats, wire::shortened,
-};
+use super::{Break, BreakCause, CLEAN_UP_INTERVAL, Decisions, Fact, Inner, RECENT, files::Share, repeats};
 use crate::{
-    alert::{Entry, Fingerprint, Labels},
+    alert::{Fingerprint, Labels},
     base::{
         clock::{Time, delta},
         storage::WriterMode,
@@ -20,27 +21,20 @@ use crate::{
     state::alert_store::{Alerts, FiringNote, Sequel},
 };
 
-/// A callback that returns where the configuration routes an alert.
-pub type RoutesOf = Arc<dyn Fn(Fingerprint, &Labels) -> Routed + Send + Sync>;
+/// A callback that returns the receivers to which the configuration routes an alert.
+pub type RoutesOf = Arc<dyn Fn(Fingerprint, &Labels) -> Arc<[Arc<str>]> + Send + Sync>;
 
-/// The ids of the records that are made up for a question begin here, above those of all shares.
-const PRESENT_IDS: u64 = 3 << 60;
-/// The number of firings after which the writer is told of them, so that it keeps up with a large post.
+/// The number of notes that are queued under one lock.
 const AT_ONCE: usize = 256;
+/// After this many changes of alerts, the writer takes the notes without its usual delay.
+const CHANGES_MAX: usize = 2048;
 /// The bounds of the time between two searches for expired alerts. A search knows nothing of later posts, but few
 /// alerts expire within a minute of their post.
 const EXPIRY_WAIT_MIN: Duration = Duration::from_secs(1);
 const EXPIRY_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// The firings that have no stored end, as records for one search, highest id first.
-pub(super) struct Present {
-    /// Lowest id first.
-    entries: Vec<(Fingerprint, Arc<Entry>)>,
-    lost: Option<Break>,
-}
-
 impl Decisions {
-    /// Records the firings of `alerts` from now on, and how this node's previous run has ended.
+    /// Records the firings of `alerts` from now on, and finds out how this node's previous run has ended.
     pub fn watch(&self, alerts: &Arc<Alerts>) {
         let Some(inner) = self.0.as_ref().filter(|inner| inner.alerts.set(Arc::clone(alerts)).is_ok()) else { return };
 
@@ -56,9 +50,12 @@ impl Decisions {
             (None, None) => (BreakCause::Began, None),
         };
         let until = inner.opened_at;
-        // An empty block gives a new log its first file, whose name says since when the log is complete.
-        inner.queue(Share::Decisions).lock().block(&inner.node);
-        inner.push_break(Break { cause, from: from.unwrap_or(until), until }, None);
+        *inner.start.lock() = Some(Break { cause, from: from.unwrap_or(until), until });
+
+        // An empty block gives a new share its first file, whose name says since when the share is complete.
+        for share in [Share::Decisions, Share::Firings, Share::Outcomes] {
+            inner.queue(share).lock().block(&inner.node);
+        }
         inner.after_push(usize::MAX);
 
         match inner.mode {
@@ -67,25 +64,48 @@ impl Decisions {
         }
     }
 
-    /// Records that `peer` has gone down or left. Once it has left, nobody else remembers that it had a log.
-    pub(super) fn record_departure(&self, peer: &Arc<str>) {
-        let Some(inner) = self.0.as_ref().filter(|inner| !*inner.is_closed.lock()) else { return };
-        let now = inner.clock.now();
-        inner.push_break(Break { cause: BreakCause::Departure, from: now, until: now }, Some(peer));
-        inner.after_push(0);
+    /// Records that the node has started. A start that is refused before this call leaves the previous stop as the last
+    /// record, and so does not look like a crash.
+    pub fn record_start(&self) {
+        if let Some(inner) = &self.0 {
+            inner.push_start();
+        }
     }
 
-    /// Sets the function that finds an alert's receivers for the records of its firings.
+    /// Records that `peer` has gone down or left. Once it has left, nobody else remembers that it had a log.
+    pub(super) fn record_departure(&self, peer: &Arc<str>, address: Option<SocketAddr>) {
+        self.record_event(&Fact::Departure {
+            peer: Arc::clone(peer),
+            address: address.map(|it| it.to_string().into()),
+        });
+    }
+
+    pub fn record_reload(&self) {
+        self.record_event(&Fact::Reload);
+    }
+
+    fn record_event(&self, fact: &Fact) {
+        // The stop has to stay the last record.
+        if let Some(inner) = self.0.as_ref().filter(|inner| !inner.is_closed.load(Ordering::Relaxed)) {
+            inner.push_fact(Share::Firings, inner.clock.now(), fact);
+        }
+    }
+
+    /// Sets the function that finds an alert's receivers for the records of its firings. The notes so far are routed by
+    /// the former one.
     pub fn set_routes(&self, routes: RoutesOf) {
         if let Some(inner) = &self.0 {
+            inner.record_firings(|_| Vec::new());
             *inner.routes.lock() = Some(routes);
         }
     }
 
-    /// Records the starts and ends of firings that the alert store has noted since the last call.
-    pub fn record_firings(&self) {
+    /// Tells the writer that `count` alerts have changed, so that the alert store may have notes for it. Posts call
+    /// this, so it takes no lock and routes nothing.
+    pub fn alerts_changed(&self, count: usize) {
         if let Some(inner) = &self.0 {
-            inner.record_firings();
+            let waiting = inner.changes.fetch_add(count, Ordering::Relaxed) + count;
+            inner.after_push(if waiting > CHANGES_MAX { usize::MAX } else { 0 });
         }
     }
 
@@ -98,7 +118,8 @@ impl Decisions {
         let mut since = inner.opened_at;
         loop {
             let now = inner.clock.now();
-            let next = inner.record_expiries(Some(since), now).and_then(|end| (end - now).to_std().ok());
+            let next = Arc::clone(&inner).run_blocking(move |inner| inner.record_expiries(Some(since), now)).await;
+            let next = next.and_then(|end| (end - now).to_std().ok());
             since = now;
             tokio::time::sleep(next.unwrap_or(EXPIRY_WAIT_MAX).clamp(EXPIRY_WAIT_MIN, EXPIRY_WAIT_MAX)).await;
         }
@@ -139,37 +160,53 @@ impl Inner {
         }
     }
 
-    pub(super) fn record_firings(&self) {
-        let Some(alerts) = self.alerts.get() else { return };
-        // The lock keeps the notes in their order.
-        let routes = self.routes.lock();
-        let notes = alerts.take_firing_notes();
-        if let Some(routes) = routes.as_ref().filter(|_| !notes.is_empty() && self.sink.get().is_none()) {
-            self.push_firings(&notes, routes);
+    pub(super) fn routes(&self) -> Option<RoutesOf> {
+        self.routes.lock().clone()
+    }
+
+    /// Queues the notes that the alert store has, and then those about the `expired` alerts, whose starts may be among
+    /// the former.
+    pub(super) fn record_firings(&self, expired: impl FnOnce(&Alerts) -> Vec<FiringNote>) {
+        let Some((alerts, routes)) = self.alerts.get().zip(self.routes()) else { return };
+        let _in_order = self.noting.lock();
+        self.changes.store(0, Ordering::Relaxed);
+
+        let (mut notes, dropped_from) = alerts.take_firing_notes();
+        notes.append(&mut expired(alerts));
+        let now = self.clock.now();
+        if let Some(from) = dropped_from {
+            self.note_loss("decisions", from);
+            self.remember_loss(from, now);
+        }
+        if notes.is_empty() || self.sink.get().is_some() {
+            return;
+        }
+
+        notes.chunks(AT_ONCE).for_each(|some| self.push_firings(some, &routes, now));
+        self.note_ended(&notes, now);
+        if self.is_closed.load(Ordering::Relaxed) {
+            self.push_break(Break { cause: BreakCause::Stopped, from: now, until: now });
         }
     }
 
-    fn push_firings(&self, notes: &[FiringNote], routes: &RoutesOf) {
-        let now = self.clock.now();
-        for some in notes.chunks(AT_ONCE) {
-            let mut queue = self.queue(Share::Firings).lock();
-            for note in some {
-                let Some(id) = queue.next_id(now) else {
-                    self.note_loss("decisions", now);
-                    continue;
-                };
-                let (block, dictionary) = queue.block(&self.node);
-                dictionary.write_firing(block, id, now, note, &routes(note.fingerprint, &note.labels));
-            }
+    fn push_firings(&self, notes: &[FiringNote], routes: &RoutesOf, now: Time) {
+        let receivers = Vec::from_iter(notes.iter().map(|note| routes(note.fingerprint, &note.labels)));
 
-            let bytes = queue.bytes();
-            drop(queue);
-            self.after_push(bytes);
+        let mut queue = self.queue(Share::Firings).lock();
+        for (note, receivers) in notes.iter().zip(&receivers) {
+            let Some(id) = queue.next_id(now) else {
+                self.note_loss("decisions", now);
+                continue;
+            };
+            let (block, dictionary) = queue.block(&self.node);
+            dictionary.write_firing(block, id, now, note, receivers);
         }
+        let bytes = queue.bytes();
+        drop(queue);
 
-        self.note_ended(notes, now);
-        if *self.is_closed.lock() {
-            self.push_stop();
+        // The notes of a storm would not fit into the queue.
+        if bytes > self.batch_bytes {
+            self.write_queues(None);
         }
     }
 
@@ -182,12 +219,11 @@ impl Inner {
         let (mut expired, next) = alerts.expired(since, now);
         if !expired.is_empty() {
             expired.sort_unstable_by_key(|entry| entry.fingerprint());
-            let routes = self.routes.lock();
-            // The starts of these firings may still be among the store's notes.
-            let mut notes = alerts.take_firing_notes();
-            let present = expired.iter().filter_map(|entry| alerts.present_firing(entry, now));
-            notes.extend(present.filter(|note| note.stage.end().is_some()));
-            self.push_firings(&notes, routes.as_ref()?);
+            self.record_firings(|alerts| {
+                let present = expired.iter().filter_map(|entry| alerts.present_firing(entry, now));
+                present.filter(|note| note.stage.end().is_some()).collect()
+            });
+            self.after_push(0);
         }
         next
     }
@@ -198,17 +234,22 @@ impl Inner {
             return;
         }
 
-        self.record_firings();
+        self.push_start();
+        self.record_firings(|_| Vec::new());
         self.record_expiries(None, self.clock.now());
         self.push_loss();
-        *self.is_closed.lock() = true;
-        self.push_stop();
+
+        let _in_order = self.noting.lock();
+        self.is_closed.store(true, Ordering::Relaxed);
+        let now = self.clock.now();
+        self.push_break(Break { cause: BreakCause::Stopped, from: now, until: now });
     }
 
-    fn push_stop(&self) {
-        let now = self.clock.now();
-        self.push_break(Break { cause: BreakCause::Stopped, from: now, until: now }, None);
-        self.after_push(usize::MAX);
+    fn push_start(&self) {
+        let start = self.start.lock().take();
+        if start.is_some_and(|start| self.push_break(start)) {
+            self.after_push(usize::MAX);
+        }
     }
 
     /// Counts that the limit `name` has dropped a record at `now`.
@@ -226,62 +267,11 @@ impl Inner {
     /// because it may be lost too.
     pub(super) fn push_loss(&self) -> Option<Break> {
         let lost = (*self.lost.lock()).filter(|_| self.alerts.get().is_some())?;
-        self.push_break(lost, None).then_some(lost)
+        self.push_break(lost).then_some(lost)
     }
 
-    fn push_break(&self, it: Break, peer: Option<&Arc<str>>) -> bool {
-        let now = self.clock.now();
-        let mut queue = self.queue(Share::Firings).lock();
-        let Some(id) = queue.next_id(now) else { return false };
-
-        let (block, dictionary) = queue.block(&self.node);
-        let record = Decision::of_fact(Fact::Break(it), &self.node, id, now);
-        dictionary.write_decision(block, &Decision { order: Vec::from_iter(peer.cloned()), ..record });
-        true
+    /// Queues `it` without waking the writer, which calls this too. Returns whether there was room.
+    fn push_break(&self, it: Break) -> bool {
+        self.queue_fact(Share::Firings, self.clock.now(), &Fact::Break(it)).is_some()
     }
-}
-
-impl Present {
-    /// Takes the alerts whose records have an id less than `below`. This runs for each page that a peer asks for, so
-    /// it does not look into them.
-    pub fn of(inner: &Inner, query: &Query, below: u64) -> Option<Self> {
-        let alerts = inner.alerts.get().filter(|_| query.firings && below > PRESENT_IDS)?;
-        let mut entries = match query.fingerprint {
-            Some(one) => Vec::from_iter(alerts.get(one).map(|entry| (one, entry))),
-            None => alerts.fingerprinted(),
-        };
-        entries.retain(|(alert, _)| id_of(*alert) < below);
-        entries.sort_unstable_by_key(|(alert, _)| *alert);
-
-        Some(Present { entries, lost: *inner.lost.lock() })
-    }
-
-    pub fn next(&mut self, inner: &Inner, query: &Query) -> Option<Decision> {
-        let (alerts, routes, now) = (inner.alerts.get()?, inner.routes.lock().clone()?, inner.clock.now());
-        while let Some((alert, entry)) = self.entries.pop() {
-            if !query.matches(entry.labels()) {
-                continue;
-            }
-
-            let Some(note) = alerts.present_firing(&entry, now) else { continue };
-            let last = note.stage.end().unwrap_or(now);
-            let is_in_period = (query.since <= Some(last) && query.until.is_none_or(|until| note.start <= until))
-                || query.beyond.as_ref().is_some_and(|beyond| beyond.since <= last && beyond.has(note.fingerprint));
-
-            if let Some(routed) = is_in_period.then(|| routes(note.fingerprint, &note.labels))
-                && query.wants_receivers(routed.receivers.iter().map(|name| &**name))
-            {
-                let note = FiringNote { labels: shortened(&note.labels).into_owned(), ..note };
-                return Some(Decision::of_fact(Fact::Firing(note, routed), &inner.node, id_of(alert), now));
-            }
-        }
-
-        let lost = self.lost.take()?;
-        Some(Decision::of_fact(Fact::Break(lost), &inner.node, PRESENT_IDS, now))
-    }
-}
-
-/// The id follows from the alert, so that it is the same for each page that a peer asks for.
-fn id_of(alert: Fingerprint) -> u64 {
-    PRESENT_IDS + 1 + (alert.0 >> 2)
 }

@@ -36,6 +36,8 @@ pub struct IntactBlocks<'a> {
     pub contents: Vec<&'a [u8]>,
     /// The number of bytes that belong to no intact block.
     pub damaged: usize,
+    /// How many intact blocks come before the first damaged byte.
+    pub first_damage: Option<usize>,
 }
 
 /// Finds every intact block, and skips damaged parts.
@@ -56,6 +58,7 @@ pub fn find(bytes: &[u8]) -> IntactBlocks<'_> {
                 let next = if false_heads < FALSE_HEADS_MAX { next_head(rest) } else { None };
                 let skipped = next.unwrap_or(rest.len());
                 found.damaged += skipped;
+                found.first_damage.get_or_insert(found.contents.len());
                 rest = rest.get(skipped..).unwrap_or_default();
             }
         }
@@ -104,7 +107,7 @@ mod tests {
     fn intact_blocks_are_found_in_order() {
         let bytes = file(&[b"one", b"", b"three"]);
         let contents: Vec<&[u8]> = vec![b"one", b"", b"three"];
-        assert_eq!(find(&bytes), IntactBlocks { contents, damaged: 0 });
+        assert_eq!(find(&bytes), IntactBlocks { contents, damaged: 0, first_damage: None });
         assert_eq!(find(b""), IntactBlocks::default());
     }
 
@@ -131,7 +134,7 @@ mod tests {
     fn too_many_false_headers_end_the_search() {
         let mut bytes = MAGIC.repeat(10 * FALSE_HEADS_MAX);
         push(&mut bytes, b"behind");
-        assert_eq!(find(&bytes), IntactBlocks { contents: vec![], damaged: bytes.len() });
+        assert_eq!(find(&bytes), IntactBlocks { contents: vec![], damaged: bytes.len(), first_damage: Some(0) });
     }
 
     proptest! {

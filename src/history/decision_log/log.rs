@@ -20,15 +20,15 @@ pub struct Log {
     disk: Arc<dyn Disk>,
     metrics: Arc<Metrics>,
     /// The files of each share, in the order of [`Share::ALL`].
-    files: [Files; 3],
+    files: [Files; 4],
     /// Lets a search for old decisions skip newer files without reading them again. By file name, it caches the file's
     /// lowest decision id and its counts of repeated decisions from older files. The newest file is not cached, nor is
     /// a file with more than [`SUMMARY_REPEATS_MAX`] such counts.
     summaries: HashMap<String, Summary>,
     /// Whether the last write failed.
     failing: bool,
-    /// Whether the warning about a damaged file has been printed. It is printed only once.
-    has_logged_damage: bool,
+    /// The files that were found damaged, by name, each with the time of the last record before the damage.
+    damaged: HashMap<String, Time>,
 }
 
 struct Summary {
@@ -57,7 +57,7 @@ impl Log {
             files: Share::ALL.map(|share| Files::of(share, &listing, bounds)),
             summaries: HashMap::new(),
             failing: false,
-            has_logged_damage: false,
+            damaged: HashMap::new(),
         };
         log.show_size();
         log
@@ -83,13 +83,24 @@ impl Log {
         let found = frame::find(&bytes);
 
         let mut records = Records::default();
-        let mut is_damaged = found.damaged > 0;
-        for content in found.contents {
-            is_damaged |= records.read(bytes.slice_ref(content)).is_err();
+        let mut intact_until = None;
+        let last_time = |records: &Records| records.messages().next_back().map_or(file.began(), |last| last.at());
+        for (index, content) in found.contents.iter().enumerate() {
+            if found.first_damage == Some(index) {
+                intact_until.get_or_insert_with(|| last_time(&records));
+            }
+            if records.read(bytes.slice_ref(content)).is_err() {
+                intact_until.get_or_insert_with(|| last_time(&records));
+            }
+        }
+        // A file is made by its first block, so an empty one has lost that.
+        if found.damaged > 0 || bytes.is_empty() {
+            intact_until.get_or_insert_with(|| last_time(&records));
         }
 
-        if is_damaged && !self.has_logged_damage {
-            self.has_logged_damage = true;
+        if let Some(at) = intact_until
+            && self.damaged.insert(file.name(), at).is_none()
+        {
             tracing::warn!(
                 component = "decisions",
                 file = self.disk.path_of(&file.name()),
@@ -98,6 +109,22 @@ impl Log {
             );
         }
         Some(records)
+    }
+
+    /// Returns the periods that the files of `share` which were found damaged may lack. Each lasts to the end of its
+    /// file, because later records refer to the labels in earlier ones.
+    pub fn damage(&self, share: Share, now: Time) -> Vec<(Time, Time)> {
+        if self.damaged.is_empty() {
+            return Vec::new();
+        }
+
+        let files = self.files(share);
+        let ends = std::iter::once(now).chain(files.iter().map(File::began));
+        files.iter().zip(ends).filter_map(|(file, end)| Some((*self.damaged.get(&file.name())?, end))).collect()
+    }
+
+    pub fn is_newest_damaged(&self, share: Share) -> bool {
+        self.files[share as usize].newest_first().next().is_some_and(|file| self.damaged.contains_key(&file.name()))
     }
 
     /// Reads `file` for a search that wants only decision ids less than `below`. If the file is known to have no such
@@ -163,14 +190,14 @@ impl Log {
 
     /// Removes files that are too old.
     pub fn expire(&mut self, now: Time) {
-        for share in [Share::Silences, Share::Firings] {
+        for share in [Share::Silences, Share::Firings, Share::Outcomes] {
             self.make_room(share, 0, now);
         }
         self.show_size();
     }
 
     fn bytes_beside_decisions(&self) -> u64 {
-        self.files[Share::Silences as usize].bytes() + self.files[Share::Firings as usize].bytes()
+        self.files.iter().map(Files::bytes).sum::<u64>() - self.files[Share::Decisions as usize].bytes()
     }
 
     /// Makes room for `bytes` more in `share`, and in the whole log.
@@ -182,6 +209,7 @@ impl Log {
 
         for file in gone {
             self.summaries.remove(&file.name());
+            self.damaged.remove(&file.name());
             if let Err(error) = self.disk.remove(&file.name()) {
                 tracing::warn!(component = "decisions", file = self.disk.path_of(&file.name()), err = %error,
                     "cannot remove an old file of the decision log");

@@ -4,8 +4,9 @@
 //! send ([`Decisions::record`], [`Decisions::note`]). Both calls take a short lock and write to memory. Equal decisions
 //! in a row form a *run* ([`Run`]), of which only the first is logged and the rest are counted. A task writes the
 //! decisions to numbered files in the storage path, which are limited in total size and in age. A [`Reader`] returns
-//! pages of the decisions that match a [`Query`], from this node or from all nodes. The log also keeps the changes of
-//! silences (`silence_changes`) and the starts and ends of firings (`firings`), each in a bounded share of its size.
+//! pages of the decisions that match a [`Query`], from this node or from all nodes. The log also keeps [`Fact`]s: the
+//! changes of silences (`silence_changes`), the starts and ends of firings (`firings`), and what each integration got of
+//! them (`outcomes`), each in a bounded share of its size. docs/developing/history.md has the rules.
 //!
 //! This module handles names, label sets and times, and knows nothing of the dispatcher, the cluster or HTTP. No
 //! notification depends on it: a full queue, a full disk or a damaged file only loses decisions, and a metric or a log
@@ -17,12 +18,15 @@ mod frame;
 mod log;
 mod merge;
 mod model;
+mod outcomes;
 mod peer_query;
+mod present;
 mod query;
 mod queue;
 mod read_limiter;
 mod reader;
 mod recent;
+mod record;
 mod repeats;
 mod scan;
 mod silence_activity;
@@ -35,7 +39,10 @@ mod tests;
 use std::{
     collections::HashMap,
     fmt,
-    sync::{Arc, OnceLock, Weak},
+    sync::{
+        Arc, OnceLock, Weak,
+        atomic::{AtomicBool, AtomicUsize},
+    },
     time::Duration,
 };
 
@@ -48,13 +55,18 @@ pub use self::{
     firings::RoutesOf,
     merge::{Cursor, NoCursor},
     model::{
-        ALERTS_MAX, Alert, Attempt, Break, BreakCause, Claim, Counted, Decision, Fact, Group, Logged, Muted, Outcome,
-        Phase, Reported, Routed, Slot, Status, Totals, UnknownOutcome, Why,
+        ALERTS_MAX, Alert, Attempt, Claim, Counted, Decision, Group, Logged, Muted, Outcome, Phase, Reported, Slot,
+        Status, Totals, UnknownOutcome, Why,
     },
-    query::{Beyond, LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query},
+    outcomes::OutcomesOf,
+    query::{Beyond, LIMIT_DEFAULT, LIMIT_MAX, Pattern, Query, Selected},
     read_limiter::{DownloadPermit, HistoryPermit, ReadLimiter},
     reader::{Answered, AskPeers, NodeAnswer, Page, PeerAnswer, Questions, Reach, Reader, Subject},
     recent::{FIRINGS_MAX, RECENT},
+    record::{
+        Break, BreakCause, Fact, FiringName, FiringOutcome, Record, Scope, SharedOutcome, SilenceRecord, Stamp,
+        Standing, Timer,
+    },
     repeats::{Run, Signature},
     silence_activity::{Activity, NodeActivity, SilenceActivity},
 };
@@ -117,13 +129,20 @@ struct Inner {
     age_max: TimeDelta,
     opened_at: Time,
     /// The queue of each share, in the order of [`Share::ALL`].
-    queues: [Mutex<Queue>; 3],
+    queues: [Mutex<Queue>; 4],
     cleaned_up: Mutex<Option<Time>>,
     /// The time in which records were dropped, until the log has a record of that.
     lost: Mutex<Option<Break>>,
     alerts: OnceLock<Arc<Alerts>>,
     routes: Mutex<Option<RoutesOf>>,
-    is_closed: Mutex<bool>,
+    present_outcomes: OnceLock<OutcomesOf>,
+    /// Held while the alert store's notes are taken and queued, which keeps them in their order.
+    noting: Mutex<()>,
+    /// How many alerts have changed since the notes were last taken.
+    changes: AtomicUsize,
+    /// The time before this run, until the log has a record of it.
+    start: Mutex<Option<Break>>,
+    is_closed: AtomicBool,
     runs: Mutex<Runs>,
     /// When each silence last muted alerts. Code that also locks `runs` must lock `runs` first.
     activity: Mutex<ActivityIndex>,
@@ -194,7 +213,11 @@ impl Decisions {
             lost: Mutex::default(),
             alerts: OnceLock::new(),
             routes: Mutex::default(),
-            is_closed: Mutex::default(),
+            present_outcomes: OnceLock::new(),
+            noting: Mutex::default(),
+            changes: AtomicUsize::new(0),
+            start: Mutex::default(),
+            is_closed: AtomicBool::new(false),
             runs: Mutex::default(),
             activity: Mutex::new(ActivityIndex::since(now)),
             recent: Mutex::default(),
@@ -246,16 +269,8 @@ impl Decisions {
     /// is not called.
     #[inline]
     pub fn note(&self, run: &mut Run, signature: Signature, now: Time, make: impl FnOnce() -> Box<Decision>) {
-        let Some(inner) = &self.0 else { return };
-        if run.repeats(signature, now) {
-            return;
-        }
-
-        run.end();
-        if inner.runs.lock().is_full() {
-            inner.note_loss("decision_runs", now);
-        } else if let Some(first) = inner.push(make()) {
-            inner.runs.lock().begin(run, signature, first);
+        if let Some(inner) = &self.0 {
+            inner.note(run, signature, now, || inner.push(make()));
         }
     }
 
@@ -275,8 +290,11 @@ impl Decisions {
         let Some(inner) = self.0.clone() else { return };
         let rest = inner.runs.lock().take_all_unwritten(inner.clock.now());
         inner.push_repeats(&rest);
-        inner.close_firings();
-        inner.run_blocking(|inner| inner.write()).await;
+        let finish = |inner: &Inner| {
+            inner.close_firings();
+            inner.write();
+        };
+        inner.run_blocking(finish).await;
     }
 
     /// Returns when each of the silences `ids` last muted alerts on this node, or `None` if the log is off.
@@ -306,7 +324,7 @@ impl Decisions {
 /// One page of search results from one node.
 #[derive(Debug, Default)]
 struct Findings {
-    decisions: Vec<Decision>,
+    records: Vec<Record>,
     more: bool,
     oldest: Option<Time>,
     newest: Option<Time>,
@@ -314,17 +332,17 @@ struct Findings {
 }
 
 impl Findings {
-    /// Drops the decisions that do not fit into `bytes_max`, and leaves them for the next page. Keeps at least one.
+    /// Drops the records that do not fit into `bytes_max`, and leaves them for the next page. Keeps at least one.
     fn shorten(&mut self, bytes_max: usize) {
         let mut bytes = 0;
-        let fitting = self.decisions.iter().take_while(|decision| {
-            bytes += decision.size();
+        let fitting = self.records.iter().take_while(|record| {
+            bytes += record.size();
             bytes <= bytes_max
         });
         let kept = fitting.count().max(1);
 
-        self.more |= kept < self.decisions.len();
-        self.decisions.truncate(kept);
+        self.more |= kept < self.records.len();
+        self.records.truncate(kept);
     }
 }
 
@@ -333,11 +351,44 @@ impl Inner {
         &self.queues[share as usize]
     }
 
+    /// Counts a repetition in `run` if it has `signature`, and otherwise calls `push` to queue a record.
+    #[inline]
+    fn note(&self, run: &mut Run, signature: Signature, now: Time, push: impl FnOnce() -> Option<First>) {
+        if run.repeats(signature, now) {
+            return;
+        }
+
+        run.end();
+        if self.runs.lock().is_full() {
+            self.note_loss("decision_runs", now);
+        } else if let Some(first) = push() {
+            self.runs.lock().begin(run, signature, first);
+        }
+    }
+
+    /// Queues `fact`, and returns its id and the size of the queue. Returns `None` if the queue is full.
+    fn queue_fact(&self, share: Share, at: Time, fact: &Fact) -> Option<(u64, usize)> {
+        let mut queue = self.queue(share).lock();
+        let id = queue.next_id(at)?;
+        let (block, dictionary) = queue.block(&self.node);
+        dictionary.write_fact(block, id, at, fact);
+        Some((id, queue.bytes()))
+    }
+
+    /// Queues `fact` for the writer, and returns its id. Returns `None` if the queue is full.
+    fn push_fact(&self, share: Share, at: Time, fact: &Fact) -> Option<u64> {
+        let Some((id, bytes)) = self.queue_fact(share, at, fact) else {
+            self.note_loss("decisions", at);
+            return None;
+        };
+        self.after_push(bytes);
+        Some(id)
+    }
+
     /// Queues `decision`. Returns `None` if the queue is full.
     fn push(&self, mut decision: Box<Decision>) -> Option<First> {
         let now = self.clock.now();
-        let share = if decision.silence.is_some() { Share::Silences } else { Share::Decisions };
-        let mut queue = self.queue(share).lock();
+        let mut queue = self.queue(Share::Decisions).lock();
         let Some(id) = queue.next_id(now) else {
             self.note_loss("decisions", now);
             return None;
@@ -410,15 +461,22 @@ impl Inner {
         }
     }
 
-    /// Writes all queued blocks to the disk, after a clean-up if one is due.
+    /// Writes the alert store's notes and all queued blocks to the disk, after a clean-up if one is due.
     fn write(&self) {
+        self.record_firings(|_| Vec::new());
+
         let now = self.clock.now();
         let mut loss = None;
         if self.is_clean_up_due(now) {
             self.clean_up(now);
             loss = self.push_loss();
         }
+        self.write_queues(loss);
+    }
 
+    /// Writes all queued blocks to the disk. `loss` is a loss whose record is among them.
+    fn write_queues(&self, mut loss: Option<Break>) {
+        let now = self.clock.now();
         // The log is locked before the blocks are taken, so that they are written in their order.
         let mut log = self.log.lock();
         for share in Share::ALL {

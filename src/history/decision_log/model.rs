@@ -3,19 +3,13 @@
 //!
 //! The enums' `as_str` texts appear in the HTTP API.
 
-use std::{
-    fmt,
-    str::FromStr,
-    sync::{Arc, LazyLock},
-    time::Duration,
-};
+use std::{fmt, str::FromStr, sync::Arc, time::Duration};
 
 use chrono::TimeDelta;
 
 use crate::{
     alert::{Fingerprint, Labels},
     base::clock::Time,
-    state::alert_store::FiringNote,
 };
 
 /// The maximum number of alerts that one logged decision lists individually. Further alerts of the group are only
@@ -51,11 +45,8 @@ pub struct Decision {
     pub until: Option<Time>,
     /// The alerts of the group, at most [`ALERTS_MAX`] of them.
     pub alerts: Vec<Alert>,
-    /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified. If no
-    /// message was due, they are those of the last one, provided that this node has sent it.
+    /// The alerts that a limit such as `max_alerts` kept out of the message. They still count as notified.
     pub cut: Vec<Fingerprint>,
-    /// If no message was due, the unmuted alerts that the receiver does not have as firing nevertheless.
-    pub unsent: Vec<Fingerprint>,
     pub totals: Totals,
     /// The id of the silence that had just ended, if its end is the reason for this notification.
     pub silence_ended: Option<Arc<str>>,
@@ -67,55 +58,8 @@ pub struct Decision {
     pub attempt: Option<Attempt>,
     /// The entry of the notification log that resulted from the decision.
     pub log: Option<Logged>,
-    /// An encoded [`crate::state::silence::Version`]. An entry that has one is no decision about a group, and only its
-    /// node, id, times and count mean something. Only a query with [`super::Query::silences`] returns such entries.
-    pub silence: Option<Box<[u8]>>,
-    /// Like `silence`, this makes the entry no decision. Only a query with [`super::Query::firings`] returns it.
-    pub fact: Option<Box<Fact>>,
     /// For each `NotificationUndelivered` that the message has as firing, the alerts that it reports.
     pub reported: Vec<Reported>,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Fact {
-    Firing(FiringNote, Routed),
-    Break(Break),
-}
-
-/// Where the configuration routed an alert.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Routed {
-    pub receivers: Arc<[Arc<str>]>,
-    /// Whether none of the receivers has an integration.
-    pub reaches_nobody: bool,
-}
-
-/// A time in which a node recorded nothing, or not everything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Break {
-    pub cause: BreakCause,
-    pub from: Time,
-    pub until: Time,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BreakCause {
-    /// The node records firings for the first time.
-    Began,
-    /// The node was stopped in good order. The stop is recorded without a length, and again with it at the next start.
-    Stopped,
-    /// The node has ended without writing its last records. The break begins with the last one that it wrote.
-    Killed,
-    /// A limit or the disk has dropped records.
-    Lost,
-    /// The peer in [`Decision::order`] has gone down or left, so its log may be out of reach.
-    Departure,
-}
-
-impl BreakCause {
-    /// A cause's index in this list is stored on disk and sent to peers, so add new ones at the end.
-    pub const ALL: [BreakCause; 5] =
-        [BreakCause::Began, BreakCause::Stopped, BreakCause::Killed, BreakCause::Lost, BreakCause::Departure];
 }
 
 /// The undelivered alerts that the `NotificationUndelivered` alert `alarm` told a fallback of.
@@ -160,29 +104,14 @@ impl Decision {
             until: None,
             alerts: Vec::new(),
             cut: Vec::new(),
-            unsent: Vec::new(),
             totals: Totals::default(),
             silence_ended: None,
             claim: None,
             order: Vec::new(),
             attempt: None,
             log: None,
-            silence: None,
-            fact: None,
             reported: Vec::new(),
         }
-    }
-
-    /// Returns an entry that is about no group, for the record of a silence or a [`Fact`].
-    pub(super) fn blank() -> Self {
-        static GROUP: LazyLock<Arc<Group>> =
-            LazyLock::new(|| Arc::new(Group { key: Arc::default(), labels: Labels::default(), route: Arc::default() }));
-        Decision::new(Outcome::NotDue, Why::NothingNew, Arc::default(), Arc::clone(&GROUP))
-    }
-
-    #[must_use]
-    pub fn of_fact(fact: Fact, node: &Arc<str>, id: u64, at: Time) -> Self {
-        Decision { node: Arc::clone(node), id, at, last: at, fact: Some(Box::new(fact)), ..Decision::blank() }
     }
 
     /// Returns the first and the last time between `from` and `until` at which the decision was made, and how often. If
@@ -213,13 +142,8 @@ impl Decision {
         let alerts: usize = self.alerts.iter().map(of_alert).sum();
         let group = self.group.key.len() + self.group.route.len() + self.group.labels.size();
         let error = self.attempt.as_ref().and_then(|attempt| attempt.error.as_ref()).map_or(0, String::len);
-        let silence = self.silence.as_deref().map_or(0, <[u8]>::len);
-        let fact = match self.fact.as_deref() {
-            Some(Fact::Firing(note, _)) => size_of::<Fact>() + note.labels.size(),
-            _ => 0,
-        };
 
-        2 * size_of::<Decision>() + group + alerts + error + silence + fact + size_of_val(&*self.repeated_after)
+        2 * size_of::<Decision>() + group + alerts + error + size_of_val(&*self.repeated_after)
     }
 
     /// Returns how many alerts of the group are only counted in this decision, and not listed individually.

@@ -5,9 +5,10 @@ use prost::Message as _;
 
 use super::{
     Findings,
-    model::{Decision, Outcome},
-    query::{Beyond, Pattern, Query},
+    model::Outcome,
+    query::{Beyond, Pattern, Query, Selected},
     reader::Reach,
+    record::Record,
     wire::{Dictionary, Records},
 };
 use crate::{
@@ -58,6 +59,9 @@ struct QueryMessage {
     beyond_since: Option<i64>,
     #[prost(fixed64, repeated, tag = "15")]
     beyond_alerts: Vec<u64>,
+    /// Like `firings_below`, for the outcomes, which a peer of 0.11.0 does not have.
+    #[prost(uint64, optional, tag = "16")]
+    outcomes_below: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -90,6 +94,12 @@ struct AnswerMessage {
     firings_from: Option<i64>,
     #[prost(sint64, optional, tag = "7")]
     silences_from: Option<i64>,
+    #[prost(sint64, optional, tag = "8")]
+    outcomes_from: Option<i64>,
+    #[prost(sint64, optional, tag = "9")]
+    damaged_from: Option<i64>,
+    #[prost(sint64, optional, tag = "10")]
+    damaged_until: Option<i64>,
 }
 
 /// Encodes `query` as a request to the peer named `to`. If the query continues from an earlier page, the request says
@@ -105,6 +115,7 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         is_negative: !matcher.op().is_equal(),
     };
     let labels = query.labels.iter().flat_map(|labels| labels.iter().flat_map(|(name, value)| [name, value]));
+    let below_if = |kind| (query.records == kind).then(|| below.unwrap_or(u64::MAX));
 
     QueryMessage {
         matchers: query.matchers.iter().map(matcher).collect(),
@@ -115,11 +126,12 @@ pub(super) fn write_query(query: &Query, to: &str) -> Vec<u8> {
         since: query.since.map(|since| since.timestamp_micros()),
         until: until.map(|until| until.timestamp_micros()),
         limit: query.page_size() as u64,
-        below: if query.firings { Some(0) } else { below },
+        below: if query.records == Selected::Decisions { below } else { Some(0) },
         words: query.words.clone(),
         silences: query.silences,
-        firings_below: query.firings.then(|| below.unwrap_or(u64::MAX)),
+        firings_below: below_if(Selected::Firings),
         fallbacks: query.fallbacks,
+        outcomes_below: below_if(Selected::Outcomes),
         beyond_since: query.beyond.as_ref().map(|beyond| beyond.since.timestamp_micros()),
         beyond_alerts: query.beyond.iter().flat_map(|beyond| &beyond.alerts).map(|alert| alert.0).collect(),
     }
@@ -153,14 +165,18 @@ pub(super) fn read_query(bytes: &[u8]) -> Option<(Query, Option<u64>)> {
         words: message.words,
         silences: message.silences,
         is_exhaustive: false,
-        firings: message.firings_below.is_some(),
+        records: match (message.firings_below, message.outcomes_below) {
+            (Some(_), _) => Selected::Firings,
+            (None, Some(_)) => Selected::Outcomes,
+            (None, None) => Selected::Decisions,
+        },
         fallbacks: message.fallbacks,
         beyond: message
             .beyond_since
             .and_then(Time::from_timestamp_micros)
             .map(|since| Beyond { since, alerts: message.beyond_alerts.into_iter().map(Fingerprint).collect() }),
     };
-    Some((query, message.firings_below.or(message.below)))
+    Some((query, message.firings_below.or(message.outcomes_below).or(message.below)))
 }
 
 /// Encodes the answer to a peer's query. `findings` is `None` if this node's log is off.
@@ -170,13 +186,13 @@ pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
     };
 
     let mut dictionary = Dictionary::default();
-    let of_one_name = findings.decisions.chunk_by(|a, b| a.node == b.node);
-    let block = |decisions: &[Decision]| {
-        let node = decisions.first().map_or("", |first| &first.node);
+    let of_one_name = findings.records.chunk_by(|a, b| a.node() == b.node());
+    let block = |records: &[Record]| {
+        let node = records.first().map_or("", |first| first.node());
         let mut bytes = Vec::new();
         dictionary.begin(&mut bytes, node);
-        for decision in decisions {
-            dictionary.write_decision(&mut bytes, decision);
+        for record in records {
+            dictionary.write_record(&mut bytes, record);
         }
         bytes
     };
@@ -189,6 +205,9 @@ pub(super) fn write_answer(findings: Option<&Findings>) -> Vec<u8> {
         blocks: of_one_name.map(block).collect(),
         firings_from: findings.reach.firings.map(|at| at.timestamp_micros()),
         silences_from: findings.reach.silences.map(|at| at.timestamp_micros()),
+        outcomes_from: findings.reach.outcomes.map(|at| at.timestamp_micros()),
+        damaged_from: findings.reach.damaged.map(|(from, _)| from.timestamp_micros()),
+        damaged_until: findings.reach.damaged.map(|(_, until)| until.timestamp_micros()),
     }
     .encode_to_vec()
 }
@@ -205,19 +224,22 @@ pub(super) fn read_answer(bytes: &[u8]) -> Result<Option<Findings>, prost::Decod
         records.read(block.into())?;
     }
 
-    let mut decisions = Vec::new();
+    let mut found = Vec::new();
     for batch in &records.batches {
-        decisions.extend(batch.messages()?.into_iter().filter_map(|message| records.decision(&batch.node, &message)));
+        found.extend(batch.messages()?.into_iter().filter_map(|message| records.record(&batch.node, &message)));
     }
 
+    let time = |micros: Option<i64>| micros.and_then(Time::from_timestamp_micros);
     Ok(Some(Findings {
-        decisions,
+        records: found,
         more: message.more,
-        oldest: message.oldest.and_then(Time::from_timestamp_micros),
-        newest: message.newest.and_then(Time::from_timestamp_micros),
+        oldest: time(message.oldest),
+        newest: time(message.newest),
         reach: Reach {
-            firings: message.firings_from.and_then(Time::from_timestamp_micros),
-            silences: message.silences_from.and_then(Time::from_timestamp_micros),
+            firings: time(message.firings_from),
+            silences: time(message.silences_from),
+            outcomes: time(message.outcomes_from),
+            damaged: time(message.damaged_from).zip(time(message.damaged_until)),
         },
     }))
 }

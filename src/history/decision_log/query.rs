@@ -6,8 +6,8 @@ use std::{
 };
 
 use super::{
-    BreakCause,
-    model::{Decision, Outcome},
+    model::Outcome,
+    record::Record,
     repeats::Repeat,
     wire::{DecisionMessage, Records},
 };
@@ -53,12 +53,22 @@ pub struct Query {
     pub silences: bool,
     /// Makes [`super::Reader::all`] ask the peers for all their decisions, so that every node reads the same.
     pub is_exhaustive: bool,
-    /// Selects no decisions, but the records of the firings that may lie in the period, and of the breaks.
-    pub firings: bool,
+    pub records: Selected,
     /// Also selects each message to a fallback from `since` on, whose own labels are not those of the alerts that it
     /// reports.
     pub fallbacks: bool,
     pub beyond: Option<Beyond>,
+}
+
+/// The kind of records that a query selects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Selected {
+    #[default]
+    Decisions,
+    /// The firings that may lie in the period, and the breaks, departures and reloads.
+    Firings,
+    /// The outcomes of the alerts in [`Query::beyond`]. A record that is also about other alerts is selected whole.
+    Outcomes,
 }
 
 /// Widens the period of a query for some alerts, to all the time from `since` on.
@@ -121,6 +131,11 @@ impl Query {
         if self.limit == 0 { LIMIT_DEFAULT } else { self.limit.min(LIMIT_BULK) }
     }
 
+    #[must_use]
+    pub fn is_filtered(&self) -> bool {
+        !self.matchers.is_empty() || !self.words.is_empty() || self.receiver.is_some()
+    }
+
     /// Whether an alert with `labels` satisfies the query's matchers and words.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
@@ -137,18 +152,18 @@ impl Query {
         }
 
         let beyond = self.beyond.as_ref().filter(|beyond| beyond.since <= message.last());
-        if let Some(it) = message.interruption() {
-            // A restart before the period decides what the flushes after it prove about a firing.
-            return self.firings && (is_late_enough || (beyond.is_some() && it.cause != BreakCause::Departure));
-        }
-
         let is_beyond = || beyond.is_some_and(|it| message.has_more() || message.alerts().any(|alert| it.has(alert)));
-        if let Some(receivers) = message.receivers_of_firing() {
-            let is_in_period = is_late_enough && self.until.is_none_or(|until| message.may_fire_by(until));
-            return self.firings
-                && (is_in_period || is_beyond())
-                && self.wants_receivers(receivers)
-                && self.wants_alerts(message, records);
+        match self.records {
+            Selected::Decisions => {}
+            Selected::Outcomes => return is_beyond(),
+            // A reload may change the receivers of a firing, so only the reader can filter by them.
+            Selected::Firings if message.is_of_firing() => {
+                let is_in_period = is_late_enough && self.until.is_none_or(|until| message.may_fire_by(until));
+                return (is_in_period || is_beyond()) && self.wants_alerts(message, records);
+            }
+            Selected::Firings if message.is_departure() || message.is_reload() => return is_late_enough,
+            // A restart before the period decides what the flushes after it prove about a firing.
+            Selected::Firings => return is_late_enough || beyond.is_some(),
         }
 
         let is_in_period = is_late_enough && self.until.is_none_or(|until| message.at() <= until);
@@ -159,8 +174,9 @@ impl Query {
             && (is_fallback || self.wants_alerts(message, records))
     }
 
-    pub(super) fn wants_receivers<'a>(&self, mut receivers: impl Iterator<Item = &'a str>) -> bool {
-        self.receiver.as_ref().is_none_or(|wanted| receivers.any(|receiver| wanted.is_match(receiver)))
+    #[must_use]
+    pub fn wants_receiver(&self, receiver: &str) -> bool {
+        self.receiver.as_ref().is_none_or(|wanted| wanted.is_match(receiver))
     }
 
     fn wants_alerts(&self, message: &DecisionMessage, records: &Records) -> bool {
@@ -256,9 +272,9 @@ impl Search {
 }
 
 impl Iterator for Search {
-    type Item = Decision;
+    type Item = Record;
 
-    fn next(&mut self) -> Option<Decision> {
+    fn next(&mut self) -> Option<Record> {
         while let Some(mut message) = self.next_message() {
             if let Some(repeat) = self.repeats.remove(&message.id) {
                 message.repeat(repeat);
@@ -266,9 +282,9 @@ impl Iterator for Search {
 
             if message.id < self.below
                 && self.query.wants(&message, &self.file)
-                && let Some(decision) = self.file.decision(&self.node, &message)
+                && let Some(record) = self.file.record(&self.node, &message)
             {
-                return Some(decision);
+                return Some(record);
             }
         }
 

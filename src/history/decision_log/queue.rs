@@ -53,7 +53,8 @@ impl Queue {
             spare: Vec::new(),
             open: None,
             dictionary: Dictionary::of(share),
-            begins_file: began.is_some(),
+            // The gap that a damaged file leaves ends with that file.
+            begins_file: began.is_some() || log.is_newest_damaged(share),
             began,
             id: newest.as_ref().map_or(0, |last| last.id).max(share.first_id()),
             newest: newest.map(|last| last.at()),
@@ -66,7 +67,11 @@ impl Queue {
 
     /// Returns the id for a record that is made at `now`, or `None` if the queue is full.
     pub fn next_id(&mut self, now: Time) -> Option<u64> {
-        let bytes_max = if self.share == Share::Decisions { 8 << 20 } else { 4 << 20 };
+        let bytes_max = match self.share {
+            Share::Decisions => 8 << 20,
+            Share::Silences | Share::Firings => 4 << 20,
+            Share::Outcomes => 2 << 20,
+        };
         if self.blocks.len() > bytes_max {
             return None;
         }

@@ -2,7 +2,7 @@
 //!
 //! This module does not know how requests reach other nodes. The callback [`AskPeers`] sends them.
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -15,6 +15,7 @@ use super::{
     peer_query,
     query::{LIMIT_BULK, Query},
     read_limiter::ReadLimiter,
+    record::Record,
     scan::Scan,
     silence_activity::{self, SilenceActivity},
 };
@@ -83,13 +84,17 @@ pub struct NodeAnswer {
     pub reach: Reach,
 }
 
-/// How far back a node's records of firings and silences reach.
+/// How far back a node's records of firings, outcomes and silences reach, and what damage has taken from them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
     /// `None` if the node records no firings.
     pub firings: Option<Time>,
     /// `None` if no change of a silence was dropped.
     pub silences: Option<Time>,
+    /// `None` if the node records no outcomes.
+    pub outcomes: Option<Time>,
+    /// From when to when the files that the query has read may lack records, because they are damaged.
+    pub damaged: Option<(Time, Time)>,
 }
 
 impl NodeAnswer {
@@ -148,8 +153,8 @@ impl Reader {
     }
 
     /// Notes that `peer` has gone down or left, so that later answers can say that they lack its log.
-    pub fn note_departure(&self, peer: &Arc<str>) {
-        self.local.record_departure(peer);
+    pub fn note_departure(&self, peer: &Arc<str>, address: Option<SocketAddr>) {
+        self.local.record_departure(peer, address);
     }
 
     /// Returns a page of this node's decisions that match `query`.
@@ -175,18 +180,18 @@ impl Reader {
         page(query, answers)
     }
 
-    /// Reads the decisions that match `query` from all nodes, and passes each to the callback `each`, in no particular
+    /// Reads the records that match `query` from all nodes, and passes each to the callback `each`, in no particular
     /// order. The callback returns the oldest time that it still wants, so that older decisions can be skipped. Returns
     /// whether each node answered. `query` must not filter by outcome.
     ///
     /// Peers are normally asked only for their attempts to send. They are also asked for all other decisions if one of
     /// them did not answer, or if the nodes' logs cover different periods.
-    pub async fn all(&self, query: &Query, each: impl FnMut(Decision) -> Time) -> Vec<NodeAnswer> {
+    pub async fn all(&self, query: &Query, each: impl FnMut(Record) -> Time) -> Vec<NodeAnswer> {
         const ATTEMPTS: [Outcome; 2] = [Outcome::Notified, Outcome::Failed];
 
         let query = Query { limit: LIMIT_BULK, ..query.clone() };
         let each = Mutex::new(each);
-        let each = |decision| each.lock()(decision);
+        let each = |record| each.lock()(record);
 
         let outcomes = if query.is_exhaustive { Vec::new() } else { ATTEMPTS.into() };
         let first = Query { outcomes, ..query.clone() };
@@ -208,7 +213,7 @@ impl Reader {
         std::iter::once(own).chain(others).collect()
     }
 
-    async fn all_own(&self, query: &Query, each: &impl Fn(Decision) -> Time) -> NodeAnswer {
+    async fn all_own(&self, query: &Query, each: &impl Fn(Record) -> Time) -> NodeAnswer {
         let node = Arc::clone(&self.node);
         let Some(mut scan) = Scan::begin(&self.local, query.clone(), None).await else {
             return NodeAnswer::of(node, Answered::Off, &Findings::default());
@@ -216,8 +221,8 @@ impl Reader {
 
         while let Some((mut found, rest)) = scan.next_page(OWN_PAGE_BYTES).await {
             scan = rest;
-            for decision in std::mem::take(&mut found.decisions) {
-                scan.narrow(each(decision));
+            for record in std::mem::take(&mut found.records) {
+                scan.narrow(each(record));
             }
             if !found.more {
                 return NodeAnswer::of(node, Answered::Yes, &found);
@@ -227,7 +232,7 @@ impl Reader {
         NodeAnswer::of(node, Answered::No, &Findings::default())
     }
 
-    async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Decision) -> Time) -> Vec<NodeAnswer> {
+    async fn all_of_peers(&self, mut query: Query, each: &impl Fn(Record) -> Time) -> Vec<NodeAnswer> {
         let Some(peers) = &self.peers else { return Vec::new() };
         let mut nodes = BTreeMap::new();
         let mut unfinished = BTreeMap::<Arc<str>, u64>::new();
@@ -251,15 +256,15 @@ impl Reader {
 
                 let (state, found) = read(bytes);
                 nodes.insert(Arc::clone(&node), NodeAnswer::of(Arc::clone(&node), state, &found));
-                let Findings { decisions, more, .. } = found;
+                let Findings { records, more, .. } = found;
                 if more
-                    && let Some(last) = decisions.last()
-                    && last.id < below
+                    && let Some(last) = records.last()
+                    && last.id() < below
                 {
-                    unfinished.insert(Arc::clone(&node), last.id);
+                    unfinished.insert(Arc::clone(&node), last.id());
                 }
-                for decision in decisions {
-                    query.since = query.since.max(Some(each(decision)));
+                for record in records {
+                    query.since = query.since.max(Some(each(record)));
                 }
                 if more {
                     allocator::purge();
@@ -336,9 +341,9 @@ fn page(query: &Query, answers: Vec<(Arc<str>, Answered, Findings)>) -> Page {
     let mut nodes = Vec::new();
     for (node, state, found) in answers {
         nodes.push(NodeAnswer::of(Arc::clone(&node), state, &found));
-        let Findings { decisions, more, .. } = found;
         if state == Answered::Yes {
-            streams.push(Stream { node, decisions, more });
+            let decisions = found.records.into_iter().filter_map(Record::into_decision).collect();
+            streams.push(Stream { node, decisions, more: found.more });
         }
     }
 

@@ -16,7 +16,7 @@ use chrono::TimeDelta;
 use parking_lot::Mutex;
 
 use super::silence_activity::{ActivityIndex, Silenced};
-use crate::{alert::Fingerprint, base::clock::Time};
+use crate::base::clock::Time;
 
 /// How long repetitions of a decision are only counted before the decision is logged in full again. Otherwise a
 /// decision that keeps repeating would be only in the oldest file, and be lost with it.
@@ -67,8 +67,6 @@ pub struct Run {
     /// The send time of the last notification that was recorded in the decision log, in microseconds since 1970. It
     /// keeps one notification from being recorded twice.
     notified_at: i64,
-    /// The alerts that were cut from that notification, if this node has sent it.
-    pub cut: Box<[Fingerprint]>,
 }
 
 /// Counts the repetitions of one decision. The dispatcher's [`Run`] shares it with [`Runs`].
@@ -123,11 +121,7 @@ impl Run {
     /// remembered before. The caller uses this to log each notification only once.
     pub fn is_new(&mut self, notified_at: Time) -> bool {
         let micros = notified_at.timestamp_micros();
-        let is_new = std::mem::replace(&mut self.notified_at, micros) != micros;
-        if is_new {
-            self.cut = Box::default();
-        }
-        is_new
+        std::mem::replace(&mut self.notified_at, micros) != micros
     }
 
     /// Whether the decision with `signature` repeats the previous one, in which case the repetition is counted. Returns

@@ -8,10 +8,10 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::{
     Decisions, Findings, Inner,
     files::{File, Share},
-    firings::Present,
-    model::Decision,
-    query::{Query, Search},
+    present::Present,
+    query::{Query, Search, Selected},
     reader::Reach,
+    record::Record,
     repeats::RUN_MAX,
 };
 use crate::base::{allocator, clock::Time};
@@ -26,8 +26,8 @@ pub(super) struct Scan {
     files: std::vec::IntoIter<File>,
     /// The file that was just read. The unread files of its share end where it begins.
     last: Option<File>,
-    /// A matching decision that did not fit on the previous page.
-    left_over: Option<Decision>,
+    /// A matching record that did not fit on the previous page.
+    left_over: Option<Record>,
     oldest: Option<Time>,
     reach: Reach,
     /// The permit for one concurrent search. It moves with the scan to the blocking thread, whose work continues even
@@ -54,16 +54,9 @@ impl Scan {
 
         // The alerts are taken first, so that a firing that ends meanwhile is found in the files.
         let present = Present::of(&inner, &query, below);
-        inner.record_firings();
         inner.write();
 
-        let is_wanted = |share: &Share| match share {
-            Share::Firings => query.firings,
-            Share::Silences => query.silences && !query.firings,
-            Share::Decisions => !query.firings,
-        };
-        let shares = Share::ALL.into_iter().rev().filter(|share| share.first_id() < below).filter(is_wanted);
-
+        let shares = shares_of(&query).filter(|share| share.first_id() < below);
         let log = inner.log.lock();
         let files = Vec::from_iter(shares.flat_map(|share| log.files(share))).into_iter();
         let begins = |file: &File| file.began().max(shown_from);
@@ -71,6 +64,8 @@ impl Scan {
         let reach = Reach {
             firings: log.oldest(Share::Firings).map(begins),
             silences: log.oldest(Share::Silences).filter(|file| !file.is_first()).map(begins),
+            outcomes: log.oldest(Share::Outcomes).map(begins),
+            damaged: None,
         };
         drop(log);
 
@@ -91,31 +86,41 @@ impl Scan {
     }
 
     fn fill_page(&mut self, bytes_max: usize) -> Findings {
-        let mut decisions = Vec::new();
+        let mut records = Vec::new();
         let mut bytes = 0;
-        while let Some(decision) = self.left_over.take().or_else(|| self.next_match()) {
-            bytes += decision.size();
-            let is_full = decisions.len() >= self.search.query.page_size() || bytes > bytes_max;
-            if is_full && !decisions.is_empty() {
-                self.left_over = Some(decision);
+        while let Some(record) = self.left_over.take().or_else(|| self.next_match()) {
+            bytes += record.size();
+            let is_full = records.len() >= self.search.query.page_size() || bytes > bytes_max;
+            if is_full && !records.is_empty() {
+                self.left_over = Some(record);
                 break;
             }
-            decisions.push(decision);
+            records.push(record);
         }
 
         let newest = self.inner.queue(Share::Decisions).lock().newest;
-        Findings { decisions, more: self.left_over.is_some(), oldest: self.oldest, newest, reach: self.reach }
+        let reach = Reach { damaged: self.damage(), ..self.reach };
+        Findings { records, more: self.left_over.is_some(), oldest: self.oldest, newest, reach }
     }
 
-    fn next_match(&mut self) -> Option<Decision> {
-        if let Some(decision) = self.present.as_mut().and_then(|present| present.next(&self.inner, &self.search.query))
-        {
-            return Some(decision);
+    /// Returns from when to when the searched files are known to be damaged.
+    fn damage(&self) -> Option<(Time, Time)> {
+        let query = &self.search.query;
+        let since = query.since.into_iter().chain(query.beyond.as_ref().map(|beyond| beyond.since)).min();
+
+        let log = self.inner.log.lock();
+        let all = shares_of(query).flat_map(|share| log.damage(share, self.inner.clock.now()));
+        all.filter(|(_, until)| since <= Some(*until)).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    }
+
+    fn next_match(&mut self) -> Option<Record> {
+        if let Some(record) = self.present.as_mut().and_then(|present| present.next(&self.inner, &self.search.query)) {
+            return Some(record);
         }
 
         loop {
-            if let Some(decision) = self.search.next() {
-                return Some(decision);
+            if let Some(record) = self.search.next() {
+                return Some(record);
             }
 
             let file = self.files.find(|file| !is_too_old(file, self.last.as_ref(), &self.search.query))?;
@@ -133,10 +138,21 @@ impl Scan {
     }
 }
 
+/// Returns the shares that `query` searches, that with the highest ids first.
+fn shares_of(query: &Query) -> impl Iterator<Item = Share> + use<> {
+    let own = match query.records {
+        Selected::Decisions => Share::Decisions,
+        Selected::Firings => Share::Firings,
+        Selected::Outcomes => Share::Outcomes,
+    };
+    (query.silences && own == Share::Decisions).then_some(Share::Silences).into_iter().chain([own])
+}
+
 /// Whether `file` has nothing for `query`, because the newer file `last` begins before its period.
 fn is_too_old(file: &File, last: Option<&File>, query: &Query) -> bool {
     // A file's decisions may have been repeated for up to `RUN_MAX` after the file's end.
-    let repeated_for = if file.share == Share::Firings { TimeDelta::zero() } else { RUN_MAX };
+    let repeated_for =
+        if matches!(file.share, Share::Decisions | Share::Silences) { RUN_MAX } else { TimeDelta::zero() };
     let beyond = query.beyond.as_ref().filter(|_| file.share != Share::Silences).map(|beyond| beyond.since);
     let since = query.since.into_iter().chain(beyond).min();
 

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use chrono::TimeDelta;
 use parking_lot::Mutex;
 
-use super::{Decision, Decisions, Run, Signature};
+use super::{Decisions, Fact, Run, Signature, SilenceRecord, files::Share, repeats::First};
 use crate::{
     base::clock::Time,
     state::silence::{Act, Recorder, Revision, Silence, SilenceId, Version},
@@ -37,16 +37,21 @@ impl Decisions {
     fn record_revision(&self, revision: &Revision<'_>, extensions: &mut Extensions) {
         let Some(inner) = self.0.as_ref().filter(|inner| inner.sink.get().is_none()) else { return };
         let now = inner.clock.now();
-        let write = |silence: &Silence, act| self.record(&mut Run::default(), || entry(silence, act));
+        let write = |silence: &Silence, act| {
+            let record = SilenceRecord { version: Version::encode(silence, act).into(), count: 1, last: now };
+            let id = inner.push_fact(Share::Silences, now, &Fact::Silence(record))?;
+            inner.metrics.decisions_recorded_total.inc();
+            Some(First { id, at: now, silenced: Vec::new(), is_failure: false })
+        };
         extensions.sweep(now);
 
         match *revision {
             Revision::Changed { act: Act::Extended, before, after } => {
                 let login = after.last_update().map_or("", |update| &update.by);
                 let mut replaced = None;
-                self.note(extensions.run(&after.id, now), Signature::new().with_text(login), now, || {
+                inner.note(extensions.run(&after.id, now), Signature::new().with_text(login), now, || {
                     replaced = before;
-                    entry(after, Some(Act::Extended))
+                    write(after, Some(Act::Extended))
                 });
                 if let Some(replaced) = replaced {
                     write(replaced, None);
@@ -60,7 +65,9 @@ impl Decisions {
                 write(after, Some(act));
             }
             Revision::Removed(silence) if silence.was_ended() => {}
-            Revision::Removed(silence) => write(silence, None),
+            Revision::Removed(silence) => {
+                write(silence, None);
+            }
         }
     }
 }
@@ -81,8 +88,4 @@ impl Extensions {
             self.swept_at = now;
         }
     }
-}
-
-fn entry(silence: &Silence, act: Option<Act>) -> Box<Decision> {
-    Box::new(Decision { silence: Some(Version::encode(silence, act).into()), ..Decision::blank() })
 }

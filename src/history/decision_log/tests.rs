@@ -748,6 +748,49 @@ fn a_block_of_the_first_release_is_read_and_written_unchanged() {
     assert_eq!(records.decision(&records.batches[0].node, &message), Some(decision));
 }
 
+#[tokio::test(start_paused = true)]
+async fn each_kind_of_outcome_is_read_as_it_was_written() {
+    let node = TestNode::new(CONFIG);
+    let at = node.clock.now();
+    let source = labels("B");
+    let standings = [
+        Standing::Unknown,
+        Standing::Unflushed(Timer::GroupWait(Duration::ZERO)),
+        Standing::Unflushed(Timer::GroupInterval(Duration::from_secs(300))),
+        Standing::NoIntegration,
+        Standing::Muted(Arc::new(Muted::Silences(vec!["s".into()]))),
+        Standing::Muted(Arc::new(Muted::Inhibited { source: source.fingerprint(), labels: Some(source), rule: 0 })),
+        Standing::Muted(Arc::new(Muted::OutsideActiveIntervals(vec!["day".into()]))),
+        Standing::Due,
+        Standing::Open,
+        Standing::Failed("401".into()),
+        Standing::Logged,
+        Standing::Cut,
+        Standing::Sent,
+    ];
+    let messages = [true, false].map(|is_first| Scope::Message { is_first });
+    let scopes = messages.into_iter().chain([Scope::Until(at), Scope::SoFar, Scope::Skipped(at)]).cycle();
+
+    let shared = |(standing, scope): (Standing, Scope)| {
+        let integration = (standing != Standing::NoIntegration).then(|| Slot { kind: "email".into(), index: 1 });
+        let outcome = Arc::new(FiringOutcome { receiver: "team".into(), integration, standing, at, scope });
+        let name = |ago| FiringName { alert: labels("A").fingerprint(), at: at - TimeDelta::microseconds(ago) };
+        SharedOutcome { outcome, firings: [-5, 0, 86_400_000_001].map(name).into() }
+    };
+    let written = Vec::from_iter(standings.into_iter().zip(scopes).map(shared));
+    node.decisions.record_outcomes(written.clone());
+
+    let mut read = Vec::new();
+    let keep = |record| {
+        if let Record::Fact(_, Fact::Outcomes(some)) = record {
+            read.extend(some);
+        }
+        Time::MIN_UTC
+    };
+    node.restarted().reader.all(&Query { records: Selected::Outcomes, ..Query::default() }, keep).await;
+    assert_eq!(read, written);
+}
+
 /// Returns a node that has logged `notifications` notifications, one a second, each about an alert of 4 kB.
 async fn after_storm(notifications: usize) -> TestNode {
     let node = TestNode::new(DecisionsConfig { bytes_max: 64 << 20, ..CONFIG });

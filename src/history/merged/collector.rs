@@ -1,5 +1,5 @@
-//! Builds a [`MergedHistory`] from the records of all nodes. The firings come first, and then the decisions. The nodes
-//! may take turns, but each one's records come in their order.
+//! Builds a [`MergedHistory`] from the records of all nodes. The firings come first, then their outcomes, and then the
+//! decisions. The nodes may take turns, but each one's records come in their order.
 
 use std::{
     cmp::Reverse,
@@ -12,7 +12,7 @@ use chrono::TimeDelta;
 use super::{
     AlertTimeline, Attempts, Fallback, Firing, Gap, MergedHistory, Mute, NeverDelivered, Notified, Target,
     failures::Deliveries,
-    fates::{Alarm, Fate},
+    fallbacks::Alarm,
     firings::{self, Piece},
     footprint,
     mutes::Mutes,
@@ -22,13 +22,11 @@ use crate::{
     alert::{Fingerprint, FingerprintMap, Labels},
     base::{clock::Time, durations::NETWORK_DELAY, memory_plan::MemoryPlan},
     history::decision_log::{
-        Alert, Answered, Beyond, BreakCause, Claim, Decision, Fact, NodeAnswer, Outcome, Query, Routed, Status, Why,
+        Alert, Answered, Beyond, Break, BreakCause, Claim, Decision, Fact, NodeAnswer, Outcome, Query, Record,
+        SharedOutcome, Stamp, Status, Why,
     },
-    state::alert_store::{FiringNote, FiringStage},
+    state::alert_store::FiringNote,
 };
-
-/// The maximum number of large groups whose labels are kept. Beyond it, every alert may be in one.
-const LARGE_GROUPS_MAX: usize = 100;
 
 pub struct Collector {
     query: Query,
@@ -39,13 +37,13 @@ pub struct Collector {
     nodes: Vec<Arc<str>>,
     /// The nodes that have sent a notification of the period, that were to, or that have gone since.
     named: BTreeSet<Arc<str>>,
-    /// The nodes that have not answered the question about firings.
+    /// The nodes that have not answered one of the questions.
     silent: BTreeSet<Arc<str>>,
     /// The records of firings, until they are joined.
     pieces: FingerprintMap<Vec<Piece>>,
     has_firings: bool,
     /// By alert, the firings that only flushes show, sorted by start.
-    inferred: FingerprintMap<Vec<(Firing, Fate)>>,
+    inferred: FingerprintMap<Vec<Firing>>,
     mutes: FingerprintMap<Mutes>,
     attempts: Vec<(Arc<Target>, Attempts)>,
     alarms: Vec<Alarm>,
@@ -65,7 +63,7 @@ impl Collector {
         Collector {
             query: query.clone(),
             now,
-            history: MergedHistory { from, until, ..MergedHistory::default() },
+            history: MergedHistory { from, until, now, ..MergedHistory::default() },
             targets: HashSet::new(),
             nodes: Vec::new(),
             named: BTreeSet::new(),
@@ -104,24 +102,31 @@ impl Collector {
         start.or(alert.starts_at).unwrap_or(decision.at)
     }
 
-    pub fn add(&mut self, decision: &Decision) {
-        match decision.fact.as_deref() {
-            Some(Fact::Firing(note, routed)) => self.add_firing(decision, note, routed),
-            Some(Fact::Break(it)) if it.cause == BreakCause::Departure => {
+    pub fn add_record(&mut self, record: &Record) {
+        let (stamp, fact) = match record {
+            Record::Decision(decision) => return self.add(decision),
+            Record::Fact(stamp, fact) => (stamp, fact),
+        };
+
+        match fact {
+            Fact::Firing(note, receivers) => self.add_firing(stamp, note, receivers),
+            Fact::Outcomes(all) => all.iter().for_each(|shared| self.add_outcome(shared)),
+            Fact::Break(it) => self.history.coverage.breaks.push((Arc::clone(&stamp.node), *it)),
+            Fact::Departure { peer, address } => {
                 // The decisions about one alert name the nodes that had to do with it.
-                self.named.extend(decision.order.iter().filter(|_| self.query.fingerprint.is_none()).cloned());
+                self.named.extend(self.query.fingerprint.is_none().then(|| Arc::clone(peer)));
+                self.history.addresses.extend(address.clone().map(|address| (Arc::clone(peer), address)));
             }
-            Some(Fact::Break(it)) => self.history.coverage.breaks.push((Arc::clone(&decision.node), *it)),
-            None if decision.silence.is_some() => {
+            Fact::Reload => self.history.reloads.push((stamp.at, Arc::clone(&stamp.node))),
+            Fact::Silence(silence) => {
                 self.bytes -= self.silences.bytes;
-                self.silences.add(decision, self.history.until, None);
+                self.silences.add(silence, self.history.until, None);
                 self.bytes += self.silences.bytes;
             }
-            None => self.add_decision(decision),
         }
     }
 
-    fn add_firing(&mut self, record: &Decision, note: &FiringNote, routed: &Routed) {
+    fn add_firing(&mut self, record: &Stamp, note: &FiringNote, receivers: &[Arc<str>]) {
         if Some(note.learned) <= self.history.coverage.dropped_until {
             return;
         }
@@ -138,11 +143,12 @@ impl Collector {
         });
         let pieces = self.pieces.entry(note.fingerprint).or_insert_with(|| Vec::with_capacity(1));
         let before = pieces.len();
-        firings::add(pieces, node, record.at, note, routed.reaches_nobody);
+        let is_chosen = receivers.iter().any(|receiver| self.query.wants_receiver(receiver));
+        firings::add(pieces, node, record.at, note, is_chosen);
         self.bytes += (pieces.len() - before) * footprint::PIECE;
 
-        for receiver in routed.receivers.iter() {
-            if self.query.receiver.as_ref().is_none_or(|wanted| wanted.is_match(receiver)) {
+        for receiver in receivers {
+            if self.query.wants_receiver(receiver) {
                 self.add_receiver(note.fingerprint, &note.labels, receiver, note.stage.end().unwrap_or(note.last_post));
             }
         }
@@ -177,53 +183,58 @@ impl Collector {
     pub(super) fn join_firings(&mut self, nodes: &[NodeAnswer]) {
         let recording = nodes.iter().filter_map(|node| Some((Arc::clone(&node.node), node.reach.firings?)));
         self.history.coverage.nodes = recording.collect();
-        self.silent.extend(nodes.iter().filter(|node| node.state == Answered::No).map(|node| Arc::clone(&node.node)));
+        self.history.coverage.outcomes_from =
+            nodes.iter().filter_map(|node| Some(node.reach.firings?.max(node.reach.outcomes?))).min();
+        self.note_answers(nodes);
         self.has_firings = true;
 
         for (alert, pieces) in std::mem::take(&mut self.pieces) {
             let mut joined = firings::join(&pieces);
-            joined.retain(|firing| self.history.may_overlap(firing));
+            joined.retain(|firing| firing.is_chosen && self.history.may_overlap(firing));
             joined.shrink_to_fit();
 
             match self.history.alerts.get_mut(&alert) {
-                Some(timeline) if !joined.is_empty() => {
-                    timeline.fates = vec![Fate::default(); joined.len()];
-                    timeline.firings = joined;
-                }
+                Some(timeline) if !joined.is_empty() => timeline.firings = joined,
                 _ => drop(self.history.alerts.remove(&alert)),
             }
         }
         self.count_bytes();
     }
 
-    /// Selects the records after the period about the alerts that fired in it. Returns `None` if it lasts until now.
-    pub(super) fn afterwards(&self) -> Option<Beyond> {
-        let MergedHistory { until, alerts, .. } = &self.history;
-        Beyond::of(alerts.keys().filter(|_| *until < self.now).map(|alert| (*alert, *until)))
-    }
-
-    /// Notes when an alert fired again after the period, so that those messages are not taken for its last firing's.
-    pub(super) fn add_later_firing(&mut self, record: &Decision) {
-        if let Some(Fact::Firing(note, _)) = record.fact.as_deref()
-            && !matches!(note.stage, FiringStage::Over(_))
-            && let Some(timeline) = self.history.alerts.get_mut(&note.fingerprint)
-            && timeline.firings.last().is_some_and(|last| last.until(self.now).max(last.last_seen) < note.learned)
-        {
-            timeline.fired_again = Some(timeline.fired_again.map_or(note.learned, |at| at.min(note.learned)));
+    /// Notes which of `nodes` have not answered one of the questions, or have found a damaged file for it.
+    pub(super) fn note_answers(&mut self, nodes: &[NodeAnswer]) {
+        for NodeAnswer { node, state, reach, .. } in nodes {
+            self.silent.extend((*state == Answered::No).then(|| Arc::clone(node)));
+            if let Some((from, until)) = reach.damaged {
+                self.history.coverage.breaks.push((Arc::clone(node), Break { cause: BreakCause::Lost, from, until }));
+            }
         }
     }
 
-    /// Selects the decisions outside the period that may be about its firings. Retries go on after a firing's end.
-    pub(super) fn beyond(&self) -> Option<Beyond> {
-        let MergedHistory { from, until, alerts, .. } = &self.history;
-        let start = |timeline: &AlertTimeline| {
-            Some(timeline.firings.first()?.start).filter(|it| it < from || *until < self.now)
-        };
-        Beyond::of(alerts.iter().filter_map(|(alert, timeline)| Some((*alert, start(timeline)?))))
+    /// Selects all records about the alerts with a firing that began before `time`.
+    pub(super) fn firings_before(&self, time: Time) -> Option<Beyond> {
+        let starts = self.history.alerts.iter().filter_map(|(alert, it)| Some((*alert, it.firings.first()?.start)));
+        Beyond::of(starts.filter(|(_, start)| *start < time))
     }
 
-    fn add_decision(&mut self, decision: &Decision) {
-        if self.query.receiver.as_ref().is_some_and(|receiver| !receiver.is_match(&decision.receiver)) {
+    fn add_outcome(&mut self, shared: &SharedOutcome) {
+        if !self.query.wants_receiver(&shared.outcome.receiver) {
+            return;
+        }
+
+        for firing in &shared.firings {
+            let Some(timeline) = self.history.alerts.get_mut(&firing.alert) else { continue };
+            let before = timeline.outcomes.len();
+            timeline.add_outcome(firing.at, &shared.outcome, self.history.coverage.outcomes_from);
+            self.bytes += (timeline.outcomes.len() - before) * footprint::OUTCOME;
+        }
+        if self.bytes > self.bytes_max {
+            self.make_room();
+        }
+    }
+
+    pub fn add(&mut self, decision: &Decision) {
+        if !self.query.wants_receiver(&decision.receiver) {
             return;
         }
 
@@ -234,8 +245,9 @@ impl Collector {
                 && self.query.matches(alert.labels.as_ref().unwrap_or(&decision.group.labels))
         };
         let alerts: Vec<&Alert> = decision.alerts.iter().filter(is_wanted).collect();
-        if decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none()) {
-            self.add_large_group(&decision.group.labels, is_in_period);
+        let lacks_some = decision.omitted() > 0 && (alerts.is_empty() || self.query.fingerprint.is_none());
+        if lacks_some && is_in_period && !self.history.gaps.contains(&Gap::Unlisted) {
+            self.history.gaps.push(Gap::Unlisted);
         }
 
         for alert in &alerts {
@@ -259,18 +271,6 @@ impl Collector {
         }
     }
 
-    fn add_large_group(&mut self, labels: &Labels, is_in_period: bool) {
-        let MergedHistory { gaps, large_groups, .. } = &mut self.history;
-        if is_in_period && !gaps.contains(&Gap::Unlisted) {
-            gaps.push(Gap::Unlisted);
-        }
-
-        let labels = if large_groups.len() < LARGE_GROUPS_MAX { labels } else { &Labels::default() };
-        if !large_groups.contains(labels) {
-            large_groups.push(labels.clone());
-        }
-    }
-
     fn add_receiver(&mut self, alert: Fingerprint, labels: &Labels, receiver: &Arc<str>, at: Time) {
         let timeline = self.history.alerts.entry(alert).or_insert_with(|| {
             self.bytes += footprint::alert(labels);
@@ -291,14 +291,10 @@ impl Collector {
         if is_in_period {
             let labels = alert.labels.as_ref().unwrap_or(&decision.group.labels);
             self.add_receiver(alert.fingerprint, labels, &decision.receiver, decision.last);
-        } else {
-            let timeline = self.history.alerts.get(&alert.fingerprint).filter(|_| self.query.fallbacks);
-            if timeline.is_none_or(|it| it.fired_again.is_some_and(|at| at <= firings::seen_at(decision, alert))) {
-                return;
-            }
+        } else if !self.query.fallbacks {
+            return;
         }
 
-        let fate = Fate::of(decision, alert, || self.target(decision)).unwrap_or_default();
         let Some(timeline) = self.history.alerts.get_mut(&alert.fingerprint) else { return };
 
         let mut spans = Vec::new();
@@ -318,12 +314,11 @@ impl Collector {
                     firing.last_seen = firing.last_seen.max(firing.end.unwrap_or(decision.last));
                 }
 
-                timeline.fates[index].add(fate.clone());
                 let from = if is_repeated_in(firing) { firing.learned } else { decision.at };
                 let last = firing.end.map_or(decision.last, |end| last_made_by(decision, end).max(from).min(end));
                 spans.push((firing.start, from, last));
             }
-        } else if is_in_period && let Some(start) = self.infer(decision, alert, fate) {
+        } else if is_in_period && let Some(start) = self.infer(decision, alert) {
             spans.push((start, decision.at, decision.last));
         }
 
@@ -345,7 +340,7 @@ impl Collector {
     }
 
     /// Takes `alert` for a firing, unless a node would have recorded one. Returns its start.
-    fn infer(&mut self, decision: &Decision, alert: &Alert, fate: Fate) -> Option<Time> {
+    fn infer(&mut self, decision: &Decision, alert: &Alert) -> Option<Time> {
         let coverage = &self.history.coverage;
         let firing = firings::inferred(decision, alert)?;
         if coverage.is_recorded(firing.end.unwrap_or(decision.at)) && Some(firing.start) > coverage.dropped_until {
@@ -353,14 +348,11 @@ impl Collector {
         }
 
         let known = self.inferred.entry(alert.fingerprint).or_insert_with(|| Vec::with_capacity(1));
-        match known.binary_search_by_key(&firing.start, |(known, _)| known.start) {
-            Ok(index) => {
-                known[index].0.absorb(&firing);
-                known[index].1.add(fate);
-            }
+        match known.binary_search_by_key(&firing.start, |known| known.start) {
+            Ok(index) => known[index].absorb(&firing),
             Err(index) => {
                 self.bytes += footprint::FIRING;
-                known.insert(index, (firing, fate));
+                known.insert(index, firing);
             }
         }
         Some(firing.start)
@@ -508,7 +500,7 @@ impl Collector {
     /// search for room never ends.
     fn end_of_oldest_events(&self) -> Option<Time> {
         let MergedHistory { alerts, notifications, .. } = &self.history;
-        let inferred = self.inferred.values().flatten().map(|(firing, _)| firing);
+        let inferred = self.inferred.values().flatten();
         let firings = alerts.values().flat_map(|timeline| &timeline.firings).chain(inferred);
 
         let mut times: Vec<Time> = firings.filter(|it| !it.is_running).map(|firing| firing.last_seen).collect();
@@ -539,7 +531,7 @@ impl Collector {
             !timeline.firings.is_empty() || !timeline.receivers.is_empty()
         });
         self.inferred.retain(|_, inferred| {
-            inferred.retain(|(firing, _)| firing.last_seen >= from);
+            inferred.retain(|firing| firing.last_seen >= from);
             !inferred.is_empty()
         });
         self.mutes.retain(|alert, mutes| {
@@ -561,8 +553,9 @@ impl Collector {
     #[must_use]
     pub fn finish(mut self, nodes: &[NodeAnswer]) -> MergedHistory {
         self.dedup_notifications();
+        self.note_answers(nodes);
         let mut history = self.history;
-        history.is_past = history.until < self.now;
+        history.reloads.sort_unstable();
         history.gaps.extend(self.silences.is_cut.then_some(Gap::ManySilences));
         history.silences = self.silences.finish();
         // A peer's copy of a notification is left only if the sender's own record is missing.
@@ -576,7 +569,7 @@ impl Collector {
         let may_run = !history.coverage.is_recorded(self.now) || history.coverage.dropped_until.is_some();
         for (alert, timeline) in &mut history.alerts {
             if let Some(inferred) = self.inferred.remove(alert) {
-                timeline.add_inferred(inferred, may_run);
+                timeline.add_inferred(&inferred, may_run);
             }
             timeline.mutes = self.mutes.remove(alert).map(|mutes| mutes.finish(timeline)).unwrap_or_default();
         }
@@ -594,6 +587,7 @@ impl Collector {
             // Without its notifications, a firing would look like a lost page.
             timeline.retain_firings(|firing| firing.is_running || firing.last_seen >= history.from);
         }
+        history.add_outcomes_of_messages();
         history
     }
 }
@@ -618,22 +612,14 @@ fn sender(decision: &Decision) -> &Arc<str> {
 
 impl AlertTimeline {
     fn retain_firings(&mut self, is_kept: impl Fn(&Firing) -> bool) {
-        let mut kept = self.firings.iter().map(&is_kept);
-        self.fates.retain(|_| kept.next() == Some(true));
         self.firings.retain(is_kept);
+        self.outcomes.retain(|it| self.firings.binary_search_by_key(&it.firing, |firing| firing.start).is_ok());
     }
 
-    fn add_inferred(&mut self, inferred: Vec<(Firing, Fate)>, may_run: bool) {
-        let recorded = Vec::from_iter(self.firings.iter().copied().zip(std::mem::take(&mut self.fates)));
-        firings::add_inferred(&mut self.firings, &Vec::from_iter(inferred.iter().map(|(firing, _)| *firing)));
+    fn add_inferred(&mut self, inferred: &[Firing], may_run: bool) {
+        firings::add_inferred(&mut self.firings, inferred);
         if let Some(last) = self.firings.last_mut().filter(|last| !last.is_recorded) {
             last.is_running = may_run && last.end.is_none();
-        }
-
-        self.fates = vec![Fate::default(); self.firings.len()];
-        for (firing, fate) in recorded.into_iter().chain(inferred) {
-            let index = self.index_at(firing.start);
-            self.fates[index].add(fate);
         }
     }
 }

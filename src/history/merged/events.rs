@@ -1,6 +1,8 @@
 //! Lists what happened in a history as events, in an order that is the same on every node. Timeline and Why put the
 //! same events into words.
 
+use std::collections::HashSet;
+
 use chrono::TimeDelta;
 
 use super::{
@@ -36,6 +38,8 @@ pub enum What<'h> {
     Failed(&'h Failure, &'h Attempts),
     NeverDelivered(&'h NeverDelivered),
     Silence(Box<Step<'h>>),
+    /// This node has applied its configuration again.
+    Reloaded(&'h str),
 }
 
 /// Something that happened to a silence.
@@ -147,21 +151,23 @@ impl<'h> Event<'h> {
             What::Fallback(fallback) => fallback.alerts.clone(),
             What::Failed(_, attempts) => attempts.alerts.to_vec(),
             What::NeverDelivered(lost) => vec![lost.alert],
-            What::Silence(_) => Vec::new(),
+            What::Silence(_) | What::Reloaded(_) => Vec::new(),
         }
     }
 }
 
 impl MergedHistory {
-    /// Returns the events of all alerts and of their silences from `from` on, oldest first. One that began earlier is
-    /// listed at `from`.
+    /// Returns the events of all alerts and of their silences, and the reloads, from `from` on, oldest first. One that
+    /// began earlier is listed at `from`.
     #[must_use]
     pub fn events(&self, from: Time) -> Vec<Event<'_>> {
         let mut alerts = Vec::from_iter(&self.alerts);
         alerts.sort_unstable_by_key(|(alert, timeline)| (&timeline.labels, **alert));
 
         let concerned = self.concerned_silences();
-        let mut events = Vec::from_iter(concerned.iter().flat_map(|latest| self.steps(latest)));
+        let taken_over = self.taken_over(&concerned);
+        let mut events = Vec::from_iter(concerned.iter().flat_map(|latest| self.steps(latest, &taken_over)));
+        events.extend(self.reloads.iter().map(|(at, node)| Event::at(*at, What::Reloaded(node))));
         for (alert, timeline) in alerts {
             events.extend(self.states(*alert, timeline, from));
         }
@@ -186,8 +192,9 @@ impl MergedHistory {
             What::Muted(_, mute) => !matches!(&*mute.by, Muted::Silences(ids) if ids.iter().any(is_listed)),
             _ => true,
         });
+        let taken_over = self.taken_over(silences);
         for latest in silences {
-            events.extend(self.steps_during(timeline, latest));
+            events.extend(self.steps_during(timeline, latest, &taken_over));
         }
         events.extend(self.deliveries(|alerts| alerts.contains(&alert)));
         sorted(events)
@@ -243,7 +250,7 @@ impl MergedHistory {
     }
 
     /// Returns what happened to the silence whose last version is `latest`.
-    fn steps<'h>(&'h self, latest: &'h Version) -> Vec<Event<'h>> {
+    fn steps<'h>(&'h self, latest: &'h Version, taken_over: &HashSet<&str>) -> Vec<Event<'h>> {
         let silence = &latest.silence;
         let changes = self.silences.changes(silence.id.as_str());
 
@@ -268,7 +275,7 @@ impl MergedHistory {
 
         let end = match silence.acknowledgement() {
             _ if !silence.was_ended() => Turn::RanOut,
-            Some(_) if self.was_taken_over(silence) => Turn::TakenOver,
+            Some(_) if taken_over.contains(silence.id.as_str()) => Turn::TakenOver,
             Some(_) => Turn::HandedBack,
             None => Turn::Ended,
         };
@@ -281,14 +288,19 @@ impl MergedHistory {
     }
 
     /// Returns when the silence `latest` began to cover each firing in `timeline`, and what happened to it meanwhile.
-    fn steps_during<'h>(&'h self, timeline: &AlertTimeline, latest: &'h Version) -> Vec<Event<'h>> {
+    fn steps_during<'h>(
+        &'h self,
+        timeline: &AlertTimeline,
+        latest: &'h Version,
+        taken_over: &HashSet<&str>,
+    ) -> Vec<Event<'h>> {
         let silence = &latest.silence;
         let covered = Vec::from_iter(timeline.firings.iter().filter(|firing| firing.meets(silence, self.until)));
         if covered.is_empty() {
             return Vec::new();
         }
 
-        let mut events = self.steps(latest);
+        let mut events = self.steps(latest, taken_over);
         events.retain(|event| {
             let is_during = |firing: &&Firing| firing.start < event.at && event.at <= firing.until(self.until);
             matches!(&event.what, What::Silence(step) if !step.turn.is_start())

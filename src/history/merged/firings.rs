@@ -10,7 +10,7 @@ use super::Firing;
 use crate::{
     base::{
         clock::Time,
-        durations::{NETWORK_DELAY, ONE_POST},
+        durations::{NETWORK_DELAY, ONE_POST, SENDER_LEAD_MAX},
     },
     history::decision_log::{Alert, Decision, Status},
     state::alert_store::{FiringNote, FiringStage, Sequel},
@@ -26,13 +26,13 @@ pub struct Piece {
     stage: FiringStage,
     is_from_script: bool,
     sequel: Option<Sequel>,
-    reaches_nobody: bool,
+    is_chosen: bool,
     /// Whether the node's record of the start was added to this record of the end.
     has_start: bool,
 }
 
 /// Adds the `note` that `node` recorded at `at`. Each node's records must come newest first.
-pub fn add(pieces: &mut Vec<Piece>, node: usize, at: Time, note: &FiringNote, reaches_nobody: bool) {
+pub fn add(pieces: &mut Vec<Piece>, node: usize, at: Time, note: &FiringNote, is_chosen: bool) {
     let FiringNote { stage, start, learned, last_post, is_from_script, sequel, .. } = *note;
     let has_start = matches!(stage, FiringStage::Began | FiringStage::Over(_)) || sequel == Some(Sequel::AfterAbsence);
 
@@ -52,7 +52,7 @@ pub fn add(pieces: &mut Vec<Piece>, node: usize, at: Time, note: &FiringNote, re
             end.start = if sequel.is_some() { start } else { start.min(end.start) };
             end.learned = if sequel.is_some() { learned } else { learned.min(end.learned) };
             end.sequel = sequel;
-            end.reaches_nobody &= reaches_nobody;
+            end.is_chosen |= is_chosen;
             end.has_start = true;
             is_added = true;
         }
@@ -60,7 +60,7 @@ pub fn add(pieces: &mut Vec<Piece>, node: usize, at: Time, note: &FiringNote, re
             return;
         }
     }
-    pieces.push(Piece { node, start, learned, last_post, stage, is_from_script, sequel, reaches_nobody, has_start });
+    pieces.push(Piece { node, start, learned, last_post, stage, is_from_script, sequel, is_chosen, has_start });
 }
 
 /// Returns the firings that `pieces` are about, oldest first.
@@ -115,7 +115,7 @@ fn joined(pieces: &[Piece]) -> Vec<Piece> {
                 start,
                 sequel,
                 learned: known.learned,
-                reaches_nobody: known.reaches_nobody && next.reaches_nobody,
+                is_chosen: known.is_chosen || next.is_chosen,
                 ..if next.weight() > known.weight() { *next } else { *known }
             };
         }
@@ -169,7 +169,8 @@ impl Piece {
             is_running: self.stage == FiringStage::Running,
             is_exact: true,
             is_recorded: true,
-            reaches_nobody: self.reaches_nobody,
+            is_chosen: self.is_chosen,
+            has_expired: matches!(self.stage, FiringStage::Expired(_)),
         }
     }
 }
@@ -194,7 +195,10 @@ pub fn covering(firings: &[Firing], decision: &Decision, alert: &Alert) -> Optio
         let is_stale = !alert.notified && alert.ends_at.is_none() && at - firing.last_seen > NETWORK_DELAY;
         // A retry has a firing that was not delivered, whatever was posted since.
         let is_retry = alert.notified && alert.status == Status::Firing && alert.ends_at.is_some();
-        firing.end.is_none() || at <= firing.last_seen || is_retry || !(is_next || is_stale)
+        if firing.end.is_none() {
+            return firing.is_running || alert.starts_at <= Some(firing.last_seen + SENDER_LEAD_MAX);
+        }
+        at <= firing.last_seen || is_retry || !(is_next || is_stale)
     });
 
     // The clock of the deciding node may be behind. And the first part of a pair's firing may lie before the period.
@@ -221,7 +225,8 @@ pub fn inferred(decision: &Decision, alert: &Alert) -> Option<Firing> {
         is_running: false,
         is_exact,
         is_recorded: false,
-        reaches_nobody: false,
+        is_chosen: true,
+        has_expired: false,
     })
 }
 

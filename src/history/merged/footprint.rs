@@ -2,15 +2,19 @@
 //! page or a report builds from each part.
 
 use super::{
-    AlertTimeline, Attempts, Failure, Firing, MergedHistory, Mute, NeverDelivered, Notified, Target,
-    fates::{Alarm, Fate},
-    firings::Piece,
+    AlertTimeline, Attempts, Failure, Firing, JoinedOutcome, MergedHistory, Mute, NeverDelivered, Notified, Target,
+    fallbacks::Alarm, firings::Piece,
 };
-use crate::{alert::Labels, history::decision_log::Muted};
+use crate::{
+    alert::Labels,
+    history::decision_log::{FiringOutcome, Muted},
+};
 
 /// The estimated memory in bytes for one firing of an alert. It counts further copies, because a report or a timeline
 /// also keeps each firing in a table and in a list.
-pub const FIRING: usize = 3 * size_of::<Firing>() + size_of::<Fate>();
+pub const FIRING: usize = 3 * size_of::<Firing>();
+/// Its record may be shared with other firings.
+pub const OUTCOME: usize = size_of::<JoinedOutcome>() + size_of::<FiringOutcome>() / 2;
 pub const PIECE: usize = size_of::<Piece>() * 3 / 2;
 /// The estimated memory in bytes that the history needs per alert and receiver. It includes the web UI's explanation of
 /// why that receiver was or was not notified of the alert.
@@ -59,7 +63,10 @@ pub fn alarm(labels: &Labels) -> usize {
 /// are not included, because they are shared, and the caller counts them once.
 pub fn history(history: &MergedHistory) -> usize {
     let timeline = |timeline: &AlertTimeline| {
-        alert(&timeline.labels) + timeline.firings.len() * FIRING + timeline.receivers.len() * RECEIVER
+        alert(&timeline.labels)
+            + timeline.firings.len() * FIRING
+            + timeline.outcomes.len() * OUTCOME
+            + timeline.receivers.len() * RECEIVER
     };
 
     history.alerts.values().map(timeline).sum::<usize>()

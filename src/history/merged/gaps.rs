@@ -1,8 +1,11 @@
 //! Finds out in which ways a history is incomplete, and puts that into words. Pure.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use super::{Firing, MergedHistory};
+use super::{Firing, MergedHistory, node_text};
 use crate::{
     base::clock::Time,
     history::decision_log::{Answered, Break, BreakCause, NodeAnswer, Query},
@@ -18,7 +21,7 @@ pub enum Gap {
     /// The named node's decision log is wholly or partly missing from the history: the node did not answer, has the log
     /// switched off, or began it too late. That node's notifications are known only from the other nodes.
     Node(Arc<str>, Answered),
-    /// The named node was killed, or has dropped records.
+    /// The named node was killed, or has lost records.
     Break(Arc<str>, Break),
     /// Some alerts may be missing from the messages and mutes, because the decision log lists only a limited number of
     /// alerts for each flush of a group.
@@ -61,7 +64,10 @@ impl Gap {
                 time(*until)
             ),
             Gap::Break(node, Break { from, until, .. }) => {
-                format!("{node} could not record everything between {} and {}.", time(*from), time(*until))
+                let [from, until] = [from, until].map(|at| time(*at));
+                format!(
+                    "{node} lacks records between {from} and {until}: it could not write them, or a file is damaged."
+                )
             }
             Gap::Unlisted => "Of a large group only 256 alerts are recorded and counted with each flush, first those \
                               that caused a message."
@@ -93,6 +99,8 @@ impl Gap {
 pub(super) struct Coverage {
     /// Each node that records firings, and from when on it has them.
     pub nodes: Vec<(Arc<str>, Time)>,
+    /// From when on some node has both firings and outcomes.
+    pub outcomes_from: Option<Time>,
     pub breaks: Vec<(Arc<str>, Break)>,
     /// The firings that arrived up to this time did not fit into memory.
     pub dropped_until: Option<Time>,
@@ -112,21 +120,25 @@ impl Coverage {
             |it: &Break| it.cause != BreakCause::Lost && (it.cause != BreakCause::Stopped || it.from < it.until);
         self.breaks.iter().any(|(_, it)| is_start(it) && from < it.until && it.until <= until)
     }
-
-    /// Returns the breaks that overlap `firing`.
-    fn breaks_in(&self, firing: &Firing) -> impl Iterator<Item = &Break> {
-        let breaks = self.breaks.iter().map(|(_, it)| it);
-        breaks.filter(|it| firing.learned <= it.until && (firing.end.is_none() || it.from <= firing.last_seen))
-    }
 }
 
 impl MergedHistory {
-    /// Whether the logs have all messages about `firing`, as far as the log lists the alerts of a group.
-    #[must_use]
-    pub fn has_all_of(&self, firing: &Firing) -> bool {
-        let loses = |it: &Break| matches!(it.cause, BreakCause::Killed | BreakCause::Lost);
-        !self.gaps.iter().any(|gap| matches!(gap, Gap::Node(..) | Gap::TooLarge))
-            && !self.coverage.breaks_in(firing).any(loses)
+    /// Whether `firing` began when a node was recording outcomes. Otherwise its first messages may be unknown.
+    pub(super) fn has_start_of(&self, firing: &Firing) -> bool {
+        self.coverage.outcomes_from.is_some_and(|from| from <= firing.start)
+    }
+
+    /// Replaces the names of nodes in gaps and reloads with what people know them by. `addresses` has those of the
+    /// cluster's members by name.
+    pub fn name_nodes(&mut self, addresses: &BTreeMap<String, String>) {
+        let in_gaps = self.gaps.iter_mut().filter_map(|gap| match gap {
+            Gap::Node(name, _) | Gap::Break(name, _) => Some(name),
+            _ => None,
+        });
+        for name in in_gaps.chain(self.reloads.iter_mut().map(|(_, name)| name)) {
+            let recorded = || self.addresses.get(name).map(|address| &**address);
+            *name = node_text(name, addresses.get(&**name).map(String::as_str).or_else(recorded)).into();
+        }
     }
 
     /// Notes which logs are missing or too short. `named` are the nodes that the records of the period speak of, and
@@ -151,7 +163,6 @@ impl MergedHistory {
             self.gaps.retain(|gap| *gap != Gap::TooLarge);
             self.gaps.push(Gap::Short);
         }
-        self.read_from = if self.gaps.contains(&Gap::TooLarge) { self.from } else { oldest };
 
         let recorded_by_peers = self.notifications.iter().filter(|sent| sent.is_recorded_by_peer).map(|sent| sent.at);
         if let Some(first) = recorded_by_peers.filter(|at| *at >= self.from).min() {

@@ -1,37 +1,41 @@
 //! Merges the decision logs of all nodes into one history, which has each firing, notification and failure once,
 //! however many nodes recorded it. Only `reading` does I/O.
 //!
-//! A [`Collector`] builds a [`MergedHistory`], with the help of `firings`, `mutes`, `failures`, `fates` and `gaps`.
-//! `events` lists what happened, `outcomes` says who was told of each firing, `timeline` words both, and `report`
+//! A [`Collector`] builds a [`MergedHistory`], with the help of `firings`, `mutes`, `failures`, `outcomes` and `gaps`.
+//! `events` lists what happened, `summary` and `untold` say what receivers got, `timeline` words all that, and `report`
 //! computes statistics. `silences` has the past versions of silences.
 
 mod collector;
 mod events;
 mod failures;
-mod fates;
+mod fallbacks;
 mod firings;
 mod footprint;
 mod gaps;
 mod mutes;
-pub mod outcomes;
+mod outcomes;
 mod reading;
 pub mod report;
 mod silences;
+pub mod summary;
 #[cfg(test)]
 mod tests;
 pub mod timeline;
+pub mod untold;
 mod words;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use self::gaps::Coverage;
 pub use self::{
     collector::Collector,
     events::{Event, Step, Turn, What},
     gaps::Gap,
+    outcomes::JoinedOutcome,
     reading::Depth,
     silences::{Change, Recorded, SilenceHistory},
+    words::node_text,
 };
-use self::{fates::Fate, gaps::Coverage};
 use super::decision_log::{HistoryPermit, Muted, Slot, Why};
 use crate::{
     alert::{Fingerprint, FingerprintMap, Labels, has_heartbeat_name, own::is_drill_alert},
@@ -59,6 +63,8 @@ pub struct MergedHistory {
     /// The alerts that ended before their "firing" notification could be delivered, oldest first. There is one entry
     /// for each firing and each destination that missed it.
     pub never_delivered: Vec<NeverDelivered>,
+    /// When which node applied its configuration again, oldest first. Empty below [`Depth::Firings`].
+    pub reloads: Vec<(Time, Arc<str>)>,
     pub alerts: FingerprintMap<AlertTimeline>,
     /// The recorded versions of silences. Empty unless the query or the depth has asked for them.
     pub silences: SilenceHistory,
@@ -67,12 +73,10 @@ pub struct MergedHistory {
     /// is dropped. `None` if this history was not read from the decision logs.
     pub permit: Option<HistoryPermit>,
     coverage: Coverage,
-    /// From when on the decisions about the recorded firings were read.
-    read_from: Time,
-    /// Whether the period ended before the question.
-    is_past: bool,
-    /// The labels of the groups that had more alerts than a decision lists.
-    large_groups: Vec<Labels>,
+    /// The addresses of the nodes that have gone, by name.
+    addresses: BTreeMap<Arc<str>, Arc<str>>,
+    /// When the question was asked.
+    now: Time,
     is_without_heartbeats: bool,
 }
 
@@ -174,10 +178,8 @@ pub struct AlertTimeline {
     pub labels: Labels,
     /// The alert's firings, oldest first. Empty if only ends were posted.
     pub firings: Vec<Firing>,
-    /// What became of each of `firings`.
-    fates: Vec<Fate>,
-    /// When the alert first fired again after the period, as far as that was read.
-    fired_again: Option<Time>,
+    /// Sorted by firing and integration.
+    outcomes: Vec<JoinedOutcome>,
     pub mutes: Vec<Mute>,
     /// The receivers that the alert was routed to, each with the time of the last record of that.
     pub receivers: Vec<(Arc<str>, Time)>,
@@ -198,8 +200,10 @@ pub struct Firing {
     pub is_exact: bool,
     /// Whether a node has recorded the firing itself. Otherwise it is inferred from flushes.
     pub is_recorded: bool,
-    /// Whether none of its receivers had an integration.
-    pub reaches_nobody: bool,
+    /// Whether it was routed to a receiver that the query selects.
+    pub is_chosen: bool,
+    /// Whether its `endsAt` passed, and no post ended it.
+    pub has_expired: bool,
 }
 
 /// A series of flushes for one receiver at which an alert was muted for the same reason.
@@ -228,6 +232,16 @@ impl MergedHistory {
     /// Whether `firing` lies at least partly in the history's period.
     fn overlaps(&self, firing: &Firing) -> bool {
         firing.start <= self.until && self.from <= firing.until(self.until)
+    }
+
+    fn alerts_for_people(&self) -> impl Iterator<Item = (&Fingerprint, &AlertTimeline)> {
+        self.alerts.iter().filter(|(_, timeline)| !(self.is_without_heartbeats && timeline.is_heartbeat()))
+    }
+
+    /// Returns the firings in `timeline` that overlap the period from `from` on.
+    pub fn firings_from<'h>(&'h self, timeline: &'h AlertTimeline, from: Time) -> impl Iterator<Item = &'h Firing> {
+        let from = if self.gaps.contains(&Gap::TooLarge) { from.max(self.from) } else { from };
+        timeline.firings.iter().filter(move |it| it.start <= self.until && from <= it.until(self.until))
     }
 
     /// Returns the latest series of failed attempts of each integration that has not sent successfully since.
@@ -317,14 +331,7 @@ impl Firing {
 impl AlertTimeline {
     #[must_use]
     pub fn of(labels: Labels) -> Self {
-        AlertTimeline {
-            labels,
-            firings: Vec::new(),
-            fates: Vec::new(),
-            fired_again: None,
-            mutes: Vec::new(),
-            receivers: Vec::new(),
-        }
+        AlertTimeline { labels, firings: Vec::new(), outcomes: Vec::new(), mutes: Vec::new(), receivers: Vec::new() }
     }
 
     fn is_heartbeat(&self) -> bool {
@@ -332,14 +339,10 @@ impl AlertTimeline {
         is_heartbeat_or_drill(&self.labels) || (!self.receivers.is_empty() && self.receivers.iter().all(is_for_watcher))
     }
 
-    fn index_at(&self, at: Time) -> usize {
-        self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1)
-    }
-
     /// Returns the period of firing that a notification sent at the time `at` refers to. This is the alert's latest
     /// period that had started by then, or its first period if none had.
     #[must_use]
     pub fn firing_at(&self, at: Time) -> Option<&Firing> {
-        self.firings.get(self.index_at(at))
+        self.firings.get(self.firings.partition_point(|firing| firing.start <= at).saturating_sub(1))
     }
 }

@@ -1,351 +1,311 @@
-//! The outcome of the firings of a period: who first accepted them, and why nobody was told of the others. Pure.
+//! Joins the outcomes that nodes and groups have recorded, to one for each firing and integration. Pure.
+//!
+//! Why, Timeline, Report and the shift all word these, and none of them concludes anything from a record's absence.
 
-use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
-use super::{
-    AlertTimeline, Firing, Gap, MergedHistory,
-    fates::Hindrance,
-    words::{Words, alertname, destination, some_of, word},
-};
+use super::{AlertTimeline, Firing, MergedHistory};
 use crate::{
-    alert::{Fingerprint, Labels, own::is_undelivered_alarm, severity::Level},
-    base::clock::Time,
-    history::decision_log::Muted,
-    state::silence::Silence,
+    alert::Fingerprint,
+    base::{
+        clock::{Time, delta},
+        durations::{CLOCK_ERROR, EPISODE_MIN, NETWORK_DELAY},
+    },
+    history::decision_log::{FiringOutcome, Scope, Slot, Standing},
 };
 
-/// The maximum number of entries in each list of an answer.
-const LISTED_MAX: usize = 500;
-
-/// The firings of one alert name.
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct NameSummary {
-    pub alertname: String,
-    /// The highest severity among them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub severity: Option<String>,
-    pub firings: usize,
-    pub first_fired_at: Time,
-    /// When a receiver first accepted one of them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub notified_at: Option<Time>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub receiver: Option<String>,
-    /// Whether one of them is older than the decisions that were read, so that its message may be missing.
-    #[serde(skip)]
-    pub lacks_messages: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub acknowledged_by: Option<String>,
+/// What became of one firing at one integration.
+#[derive(Debug)]
+pub struct JoinedOutcome {
+    /// The start of the firing.
+    pub(super) firing: Time,
+    /// The record with the greatest weight.
+    pub record: Arc<FiringOutcome>,
+    /// When the firing was first due, failed or cut.
+    pub lost_from: Option<Time>,
+    sent: Option<Message>,
+    logged: Option<Message>,
+    was_cut: bool,
+    /// A lack counts only if some record shows that it lasted to the end.
+    is_final: bool,
 }
 
-/// The firings that nobody was told of, the most severe first.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct Untold {
-    pub untold: Vec<UntoldFiring>,
-    pub untold_count: usize,
-    /// For how many of them the record may lack the message.
-    pub not_known_count: usize,
-    /// A sentence for the firings of each name and cause.
-    pub untold_lines: Vec<String>,
+/// The earliest recorded message with a firing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Message {
+    pub at: Time,
+    pub may_be_repeat: bool,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub struct UntoldFiring {
-    pub fingerprint: String,
-    pub labels: BTreeMap<String, String>,
-    pub starts_at: Time,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ends_at: Option<Time>,
-    pub cause: String,
-    pub text: String,
-    /// The id of the silence that is the cause.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub silence: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub author: Option<String>,
-}
-
-#[derive(Clone, Copy)]
-enum Cause<'h> {
-    Hindered(Time, &'h Hindrance),
-    NoIntegration,
-    EndedBeforeFlush,
-    NotKnown,
-}
-
-impl Cause<'_> {
-    fn is_not_known(self) -> bool {
-        matches!(self, Cause::NotKnown | Cause::Hindered(_, Hindrance::Interrupted))
+impl JoinedOutcome {
+    fn of(firing: Time, record: &Arc<FiringOutcome>) -> Self {
+        let record = Arc::clone(record);
+        JoinedOutcome { firing, record, lost_from: None, sent: None, logged: None, was_cut: false, is_final: false }
     }
-}
 
-struct Found<'h> {
-    alert: Fingerprint,
-    timeline: &'h AlertTimeline,
-    firing: &'h Firing,
-    cause: Cause<'h>,
-}
-
-impl Untold {
-    /// Finds the firings from `from` on that no receiver has accepted. `time` formats a time in the user's time zone.
-    pub fn of(history: &MergedHistory, from: Time, time: impl Fn(Time) -> String) -> Self {
-        let mut all = Vec::new();
-        for (&alert, timeline) in history.alerts_for_people() {
-            for (index, firing) in history.firings_from(timeline, from) {
-                all.extend(cause(history, timeline, index).map(|cause| Found { alert, timeline, firing, cause }));
-            }
-        }
-        if all.is_empty() {
-            return Untold::default();
-        }
-        all.sort_by_cached_key(|it| (level(&it.timeline.labels), it.firing.start, &it.timeline.labels));
-
-        let words = Words::of(history);
-        let mut groups: Vec<(String, Vec<&Found<'_>>)> = Vec::new();
-        let mut known = HashMap::new();
-        for found in &all {
-            let (labels, text) = (&found.timeline.labels, found.text(&words));
-            let index = *known.entry((labels.get("alertname"), level(labels), text.clone())).or_insert(groups.len());
-            if index == groups.len() {
-                groups.push((text, Vec::new()));
-            }
-            groups[index].1.push(found);
-        }
-
-        let line = |(text, same): &(String, Vec<&Found<'_>>)| {
-            let (labels, start) = (&same[0].timeline.labels, time(same[0].firing.start));
-            let severity = labels.get("severity").map(|value| format!(" ({})", word(value))).unwrap_or_default();
-            let is_one_alert = same.iter().all(|it| it.alert == same[0].alert);
-            let name = if is_one_alert { words.name(labels) } else { alertname(labels) };
-            match same.len() {
-                1 => format!("{name}{severity}, at {start}: {text}"),
-                count => format!("{count}× {name}{severity}, first at {start}: {text}"),
-            }
-        };
-        Untold {
-            untold: all.iter().take(LISTED_MAX).map(|found| found.listed(&words)).collect(),
-            untold_count: all.len(),
-            not_known_count: all.iter().filter(|found| found.cause.is_not_known()).count(),
-            untold_lines: groups.iter().take(LISTED_MAX).map(line).collect(),
-        }
+    fn key(&self) -> (Time, &str, Option<&Slot>) {
+        (self.firing, &self.record.receiver, self.record.integration.as_ref())
     }
 
     #[must_use]
-    pub fn title(&self) -> String {
-        let firings = |count: usize| format!("{count} firing{}", if count == 1 { "" } else { "s" });
-        match (self.untold_count.saturating_sub(self.not_known_count), self.not_known_count) {
-            (sure, 0) => format!("Nobody was told of {}", firings(sure)),
-            (0, open) => format!("Whether anybody was told of {} is not known", firings(open)),
-            (sure, open) => format!("Nobody was told of {}, and of {open} more it is not known", firings(sure)),
-        }
+    pub fn standing(&self) -> &Standing {
+        &self.record.standing
     }
 
-    /// Returns the first `most` lines, and one that says if there are more.
+    /// Returns the earliest recorded message that had the firing. The notification log does not know what was cut.
     #[must_use]
-    pub fn lines(&self, most: usize) -> Vec<String> {
-        let mut lines = Vec::from_iter(self.untold_lines.iter().take(most).cloned());
-        let at_least = if self.untold_lines.len() == LISTED_MAX { "at least " } else { "" };
-        if self.untold_lines.len() > most {
-            lines.push(format!("and {at_least}{} more; a filter shows them", self.untold_lines.len() - most));
+    pub fn message(&self) -> Option<Message> {
+        if self.was_cut {
+            return self.sent.map(|sent| Message { may_be_repeat: false, ..sent });
         }
-        lines
-    }
-}
 
-/// Returns why nobody was told of the firing with this `index`. Returns `None` if somebody was, or if it only waits for
-/// its first flush, or if it is a fallback's alarm whose `group_wait` has absorbed a short failure.
-fn cause<'h>(history: &MergedHistory, timeline: &'h AlertTimeline, index: usize) -> Option<Cause<'h>> {
-    let (firing, fate) = (timeline.firings.get(index)?, timeline.fates.get(index)?);
-    let hindered = fate.hindrance.as_ref().map(|(at, hindrance)| Cause::Hindered(*at, hindrance));
-    let not_known = (!firing.is_running).then_some(Cause::NotKnown);
-    let read_from = history.read_from_for(firing);
-
-    if fate.told().is_some() {
-        return None;
-    }
-    if firing.reaches_nobody && !matches!(hindered, Some(Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::Cut(_))))
-    {
-        return Some(Cause::NoIntegration);
-    }
-    if firing.learned < read_from {
-        // A gap says so if the firing is only inferred, or was over when the record began.
-        return not_known.filter(|_| !fate.was_open && firing.is_recorded && firing.until(read_from) >= read_from);
-    }
-
-    let is_in = |group: &Labels| group.iter().all(|(name, value)| timeline.labels.get(name) == Some(value));
-    let cause = match hindered {
-        Some(Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::Cut(_))) => hindered,
-        // The receiver still has an earlier firing.
-        _ if fate.was_open => cut_before(timeline, index),
-        Some(Cause::Hindered(_, Hindrance::Interrupted)) => not_known,
-        Some(Cause::Hindered(_, Hindrance::BackOff(_))) if firing.is_running => None,
-        Some(_) => hindered,
-        None if is_undelivered_alarm(&timeline.labels) => None,
-        None if firing.end.is_some() && history.has_all_of(firing) && !history.large_groups.iter().any(is_in) => {
-            Some(Cause::EndedBeforeFlush)
-        }
-        None => not_known,
-    }?;
-
-    // The decisions after the period are read only for the recorded firings.
-    let may_be_sent_later = match cause {
-        Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::BackOff(_)) => true,
-        Cause::Hindered(..) => firing.end.is_none(),
-        _ => false,
-    };
-    Some(if may_be_sent_later && history.is_past && !firing.is_recorded { Cause::NotKnown } else { cause })
-}
-
-/// Returns the cut of the firing before, which only the sending node knows of. The others take that firing for sent.
-fn cut_before(timeline: &AlertTimeline, index: usize) -> Option<Cause<'_>> {
-    let before = timeline.fates.get(index.checked_sub(1)?).filter(|fate| fate.told().is_none())?;
-    let (at, cut) = before.hindrance.as_ref().filter(|(_, it)| matches!(it, Hindrance::Cut(_)))?;
-    Some(Cause::Hindered(*at, cut))
-}
-
-impl Found<'_> {
-    fn text(&self, words: &Words<'_>) -> String {
-        match self.cause {
-            Cause::Hindered(at, Hindrance::Muted(by)) => words.muted_by(by, at.max(words.history.from)),
-            Cause::Hindered(_, Hindrance::Failed(to)) => format!("the delivery to {} failed", destination(to)),
-            Cause::Hindered(_, Hindrance::BackOff(to)) => {
-                format!("it waited for the back-off or rate limit of {}", destination(to))
+        match self.sent.zip(self.logged) {
+            Some((sent, logged)) if (sent.at - logged.at).abs() <= CLOCK_ERROR => {
+                Some(Message { may_be_repeat: sent.may_be_repeat && logged.may_be_repeat, ..sent })
             }
-            Cause::Hindered(_, Hindrance::Cut(to)) => {
-                format!("max_alerts or a size limit cut it from the message to {}", destination(to))
-            }
-            Cause::NoIntegration => {
-                let mut receivers = Vec::from_iter(self.timeline.receivers.iter().map(|(receiver, _)| word(receiver)));
-                receivers.sort_unstable();
-                format!("its route ends at {}, which has no integration", some_of(receivers.into_iter(), ", "))
-            }
-            Cause::EndedBeforeFlush => "it ended before a flush sent it".to_owned(),
-            Cause::NotKnown | Cause::Hindered(_, Hindrance::Interrupted) => {
-                "not known, because the record is incomplete and may lack its message".to_owned()
-            }
+            _ => self.sent.into_iter().chain(self.logged).min(),
         }
     }
 
-    fn listed(&self, words: &Words<'_>) -> UntoldFiring {
-        let mut silence = None;
-        let cause = match self.cause {
-            Cause::Hindered(at, Hindrance::Muted(by)) => match &**by {
-                Muted::Silences(ids) => {
-                    silence = ids.first().map(|id| (id, words.history.silence_at(id, at.max(words.history.from))));
-                    "silence"
-                }
-                Muted::Inhibited { .. } => "inhibition",
-                Muted::MuteIntervals(_) | Muted::OutsideActiveIntervals(_) => "time interval",
-            },
-            Cause::Hindered(_, Hindrance::Failed(_) | Hindrance::BackOff(_)) => "failing receiver",
-            Cause::Hindered(_, Hindrance::Cut(_)) => "max_alerts",
-            Cause::NoIntegration => "no integration",
-            Cause::EndedBeforeFlush => "ended before flush",
-            Cause::NotKnown | Cause::Hindered(_, Hindrance::Interrupted) => "not known",
+    /// Whether the firing was sent, but it is not known when first.
+    pub(super) fn is_undated(&self) -> bool {
+        matches!(self.standing(), Standing::Logged | Standing::Sent) && self.message().is_none_or(|it| it.may_be_repeat)
+    }
+
+    fn add(&mut self, record: &Arc<FiringOutcome>, firing: &Firing, has_start: bool) {
+        let FiringOutcome { standing, at, scope, .. } = &**record;
+        self.is_final |= standing.has_it()
+            || *standing == Standing::Cut
+            || match *scope {
+                Scope::Message { .. } => false,
+                Scope::Until(until) => firing.end.is_some_and(|end| end - until <= NETWORK_DELAY),
+                Scope::SoFar | Scope::Skipped(_) => true,
+            };
+        self.was_cut |= *standing == Standing::Cut;
+        if standing.is_loss() {
+            self.lost_from = Some(self.lost_from.map_or(*at, |from| from.min(*at)));
+        }
+
+        let earliest = match standing {
+            Standing::Sent => Some(&mut self.sent),
+            Standing::Logged => Some(&mut self.logged),
+            _ => None,
+        };
+        if let (Some(earliest), Scope::Message { is_first }) = (earliest, *scope) {
+            let message = Message { at: *at, may_be_repeat: !(is_first && has_start) };
+            *earliest = Some(earliest.map_or(message, |known| known.min(message)));
+        }
+
+        if record.weight() > self.record.weight() {
+            self.record = Arc::clone(record);
+        }
+    }
+}
+
+impl AlertTimeline {
+    /// Adds `record`, which names its firing by the moment `named`. The outcomes are complete from `recorded_from` on.
+    pub(super) fn add_outcome(&mut self, named: Time, record: &Arc<FiringOutcome>, recorded_from: Option<Time>) {
+        // A stored time has whole microseconds.
+        let later = self.firings.partition_point(|it| it.learned.timestamp_micros() <= named.timestamp_micros());
+        let indices = if let Scope::Skipped(until) = record.scope {
+            later..later + self.firings[later..].iter().take_while(|it| it.end.is_some_and(|end| end <= until)).count()
+        } else {
+            // The named firing may be one that was not asked for.
+            let has_it = |it: &Firing| it.end.is_none() || named - it.last_seen <= NETWORK_DELAY;
+            later - usize::from(self.firings[..later].last().is_some_and(has_it))..later
         };
 
-        UntoldFiring {
-            fingerprint: self.alert.to_string(),
-            labels: self.timeline.labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            starts_at: self.firing.start,
-            ends_at: self.firing.end,
-            cause: cause.to_owned(),
-            text: self.text(words),
-            silence: silence.map(|(id, _)| id.to_string()),
-            author: silence.and_then(|(_, version)| Some(version?.author())),
-        }
-    }
-}
-
-/// Returns a summary for each alert name that fired from `from` on, the most severe first, and the number of all names.
-pub fn by_name(history: &MergedHistory, from: Time) -> (Vec<NameSummary>, usize) {
-    let mut names: BTreeMap<&str, Vec<&AlertTimeline>> = BTreeMap::new();
-    for (_, timeline) in history.alerts_for_people() {
-        if history.firings_from(timeline, from).next().is_some() {
-            names.entry(timeline.labels.get("alertname").unwrap_or_default()).or_default().push(timeline);
+        for index in indices {
+            let has_start = recorded_from.is_some_and(|from| from <= self.firings[index].start);
+            self.join(index, record, has_start);
         }
     }
 
-    let mut ranked = Vec::from_iter(names);
-    ranked.sort_by_cached_key(|(_, alerts)| {
-        let starts = alerts.iter().flat_map(|timeline| history.firings_from(timeline, from)).map(|(_, it)| it.start);
-        (alerts.iter().map(|timeline| level(&timeline.labels)).min(), starts.min())
-    });
-
-    let silences = history.silences.latest().map(|version| &*version.silence);
-    let mut acknowledgements = Vec::from_iter(silences.filter(|silence| silence.acknowledgement().is_some()));
-    acknowledgements.sort_by_key(|silence| silence.starts_at);
-
-    let summaries =
-        ranked.iter().take(LISTED_MAX).map(|(name, all)| summary(history, from, name, all, &acknowledgements));
-    (summaries.collect(), ranked.len())
-}
-
-fn summary(
-    history: &MergedHistory,
-    from: Time,
-    name: &str,
-    alerts: &[&AlertTimeline],
-    acknowledgements: &[&Silence],
-) -> NameSummary {
-    let firings =
-        || alerts.iter().flat_map(|&it| history.firings_from(it, from).map(move |(index, firing)| (it, index, firing)));
-    let told = firings().filter_map(|(timeline, index, _)| timeline.fates.get(index)?.told());
-    let told = told.min_by_key(|(at, to)| (*at, &to.receiver));
-
-    // The test of the name spares most acknowledgements the comparison with each firing.
-    let may_match = |silence: &&&Silence| {
-        silence.matchers().unwrap_or_default().iter().all(|it| it.name() != "alertname" || it.matches_value(name))
-    };
-    let covers = |silence: &&&Silence| {
-        firings().any(|(it, _, firing)| firing.meets(silence, Time::MAX_UTC) && silence.matches_once(&it.labels))
-    };
-    let acknowledgement = acknowledgements.iter().filter(may_match).find(covers);
-    let author = |silence: &&Silence| Some(history.silence_at(silence.id.as_str(), silence.starts_at)?.author());
-
-    let severities = alerts.iter().filter_map(|timeline| timeline.labels.get("severity"));
-    NameSummary {
-        alertname: name.to_owned(),
-        severity: severities.min_by_key(|value| (Level::of(value), *value)).map(str::to_owned),
-        firings: firings().count(),
-        first_fired_at: firings().map(|(.., firing)| firing.start).min().unwrap_or(from),
-        notified_at: told.map(|(at, _)| *at),
-        receiver: told.map(|(_, to)| to.receiver.to_string()),
-        lacks_messages: firings().any(|(.., it)| !it.reaches_nobody && it.learned < history.read_from_for(it)),
-        acknowledged_by: acknowledgement.and_then(author),
+    fn join(&mut self, firing: usize, record: &Arc<FiringOutcome>, has_start: bool) {
+        let firing = &self.firings[firing];
+        let key = (firing.start, &*record.receiver, record.integration.as_ref());
+        let index = self.outcomes.binary_search_by(|it| it.key().cmp(&key)).unwrap_or_else(|index| {
+            self.outcomes.reserve_exact(usize::from(self.outcomes.is_empty()));
+            self.outcomes.insert(index, JoinedOutcome::of(firing.start, record));
+            index
+        });
+        self.outcomes[index].add(record, firing, has_start);
     }
-}
 
-fn level(labels: &Labels) -> Level {
-    Level::of(labels.get("severity").unwrap_or_default())
+    fn all_outcomes_of(&self, firing: &Firing) -> &[JoinedOutcome] {
+        let later = &self.outcomes[self.outcomes.partition_point(|it| it.firing < firing.start)..];
+        &later[..later.partition_point(|it| it.firing == firing.start)]
+    }
 }
 
 impl MergedHistory {
-    /// Returns from when on the decisions about `firing` were read. Without its record, that is the period's start.
-    fn read_from_for(&self, firing: &Firing) -> Time {
-        if firing.is_recorded { self.read_from } else { self.from }
-    }
-
-    fn alerts_for_people(&self) -> impl Iterator<Item = (&Fingerprint, &AlertTimeline)> {
-        self.alerts.iter().filter(|(_, timeline)| !(self.is_without_heartbeats && timeline.is_heartbeat()))
-    }
-
-    /// Returns the firings in `timeline` that overlap the period from `from` on, each with its index.
-    fn firings_from<'h>(
-        &'h self,
+    /// Returns the outcomes of `firing` that are known. A firing that waits for a flush or for its first attempt has
+    /// none yet.
+    pub fn outcomes_of<'h>(
+        &self,
         timeline: &'h AlertTimeline,
-        from: Time,
-    ) -> impl Iterator<Item = (usize, &'h Firing)> {
-        let from = if self.gaps.contains(&Gap::TooLarge) { from.max(self.from) } else { from };
-        timeline
-            .firings
-            .iter()
-            .enumerate()
-            .filter(move |(_, it)| it.start <= self.until && from <= it.until(self.until))
+        firing: &Firing,
+    ) -> impl Iterator<Item = &'h JoinedOutcome> + Clone + use<'h> {
+        let (now, is_running, has_start) = (self.now, firing.is_running, self.has_start_of(firing));
+        timeline.all_outcomes_of(firing).iter().filter(move |it| {
+            it.is_final
+                && match it.standing() {
+                    Standing::Unknown => false,
+                    Standing::Unflushed(_) => has_start && !is_running,
+                    // A message from before the record may have had it.
+                    Standing::NoIntegration | Standing::Muted(_) => has_start,
+                    Standing::Due => it.lost_from.is_none_or(|from| now - from >= delta(EPISODE_MIN)),
+                    _ => true,
+                }
+        })
+    }
+
+    /// Whether `firing` has no outcome only because its first message is on its way.
+    #[must_use]
+    pub fn is_under_way(&self, timeline: &AlertTimeline, firing: &Firing) -> bool {
+        let is_young = |it: &JoinedOutcome| it.lost_from.is_some_and(|from| self.now - from < delta(EPISODE_MIN));
+        timeline.all_outcomes_of(firing).iter().any(|it| *it.standing() == Standing::Due && is_young(it))
+    }
+
+    /// Whether the record of `firing` says that it was over when it arrived, and some node was there to get it earlier.
+    #[must_use]
+    pub fn was_posted_as_over(&self, firing: &Firing) -> bool {
+        firing.is_recorded && firing.end.is_some_and(|end| end <= firing.learned) && self.has_start_of(firing)
+    }
+
+    /// Lets the recorded messages speak for the firings without any outcome, such as those from before an upgrade.
+    pub(super) fn add_outcomes_of_messages(&mut self) {
+        let mut found: Vec<(Fingerprint, usize, Arc<FiringOutcome>)> = Vec::new();
+        for (sent, &alert) in self.notifications.iter().flat_map(|it| it.firing.iter().map(move |alert| (it, alert))) {
+            let Some(timeline) = self.alerts.get(&alert) else { continue };
+            let index = timeline.firings.partition_point(|it| it.start <= sent.at).checked_sub(1);
+            let Some(index) = index.filter(|it| timeline.all_outcomes_of(&timeline.firings[*it]).is_empty()) else {
+                continue;
+            };
+
+            let record = FiringOutcome {
+                receiver: Arc::clone(&sent.target.receiver),
+                integration: Some(sent.target.integration.clone()),
+                standing: match (sent.has_cut(alert), sent.is_recorded_by_peer) {
+                    (true, _) => Standing::Cut,
+                    (false, true) => Standing::Logged,
+                    (false, false) => Standing::Sent,
+                },
+                at: sent.at,
+                scope: Scope::Message { is_first: self.from <= timeline.firings[index].start },
+            };
+            found.push((alert, index, Arc::new(record)));
+        }
+
+        for (alert, firing, record) in found {
+            if let Some(timeline) = self.alerts.get_mut(&alert) {
+                timeline.join(firing, &record, true);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chrono::TimeDelta;
+
+    use super::*;
+    use crate::{
+        alert::Labels,
+        history::decision_log::{Muted, Timer},
+    };
+
+    fn at(second: i64) -> Time {
+        Time::UNIX_EPOCH + TimeDelta::seconds(second)
+    }
+
+    fn muted() -> Standing {
+        Standing::Muted(Arc::new(Muted::Silences(vec!["s".into()])))
+    }
+
+    fn unflushed() -> Standing {
+        Standing::Unflushed(Timer::GroupWait(std::time::Duration::ZERO))
+    }
+
+    const FIRST: Scope = Scope::Message { is_first: true };
+    const LATER: Scope = Scope::Message { is_first: false };
+    type Told = Option<(Standing, Option<(i64, bool)>)>;
+
+    /// Joins `records`, each with the moment that names its firing, for firings from 10 to 20, 30 to 40 and 50 to 60.
+    /// Returns each firing's standing and first message, which have to be the same in either order of the records.
+    fn joined(records: &[(i64, Standing, i64, Scope)]) -> [Told; 3] {
+        let firing = |start| Firing {
+            start: at(start),
+            end: Some(at(start + 10)),
+            learned: at(start),
+            last_seen: at(start + 10),
+            is_running: false,
+            is_exact: true,
+            is_recorded: true,
+            is_chosen: true,
+            has_expired: false,
+        };
+        let mut history = MergedHistory { now: at(100), ..MergedHistory::default() };
+        history.coverage.outcomes_from = Some(at(0));
+
+        let results = [records.to_vec(), records.iter().rev().cloned().collect()].map(|records| {
+            let mut timeline = AlertTimeline::of(Labels::default());
+            timeline.firings = [10, 30, 50].map(firing).into();
+            for (named, standing, time, scope) in records {
+                let record = FiringOutcome { receiver: "r".into(), integration: None, standing, at: at(time), scope };
+                timeline.add_outcome(at(named), &Arc::new(record), Some(at(0)));
+            }
+
+            [10, 30, 50].map(|start| {
+                let outcome = history.outcomes_of(&timeline, &firing(start)).next()?;
+                Some((outcome.standing().clone(), outcome.message().map(|it| (it.at.timestamp(), it.may_be_repeat))))
+            })
+        });
+        assert_eq!(results[0], results[1]);
+        results[0].clone()
+    }
+
+    #[test]
+    fn a_lack_counts_only_if_a_record_reaches_the_end_of_the_firing() {
+        let failed = (10, Standing::Failed("401".into()), 12, FIRST);
+        assert_eq!(joined(&[failed.clone(), (10, muted(), 13, Scope::Until(at(15)))])[0], None);
+
+        let after_a_restart = (17, Standing::Unknown, 25, Scope::Until(at(25)));
+        assert_eq!(joined(std::slice::from_ref(&after_a_restart))[0], None);
+        assert_eq!(joined(&[failed.clone(), after_a_restart])[0], Some((failed.1, None)));
+    }
+
+    #[test]
+    fn one_node_that_sent_overrules_those_that_waited_and_the_later_of_a_wait_and_a_mute_wins() {
+        let due = |time| (10, Standing::Due, time, Scope::Until(at(25)));
+        let mute = (10, muted(), 14, Scope::Until(at(25)));
+        assert_eq!(joined(&[due(12), (11, Standing::Sent, 13, FIRST)])[0], Some((Standing::Sent, Some((13, false)))));
+        assert_eq!(joined(&[due(12), mute.clone()])[0], Some((muted(), None)));
+        assert_eq!(joined(&[due(16), mute])[0], Some((Standing::Due, None)));
+    }
+
+    #[test]
+    fn a_message_in_the_log_does_not_count_for_an_alert_that_its_sender_has_cut() {
+        let cut = [(10, Standing::Cut, 12, FIRST), (12, Standing::Logged, 12, FIRST)];
+        assert_eq!(joined(&cut)[0], Some((Standing::Cut, None)));
+
+        let later = [&cut[..], &[(10, Standing::Sent, 18, LATER)]].concat();
+        assert_eq!(joined(&later)[0], Some((Standing::Sent, Some((18, false)))));
+    }
+
+    #[test]
+    fn a_message_that_a_restarted_node_finds_in_the_log_may_be_a_repeat() {
+        let found = (16, Standing::Logged, 16, LATER);
+        assert_eq!(joined(std::slice::from_ref(&found))[0], Some((Standing::Logged, Some((16, true)))));
+        assert_eq!(joined(&[found, (10, Standing::Sent, 12, FIRST)])[0], Some((Standing::Sent, Some((12, false)))));
+    }
+
+    #[test]
+    fn a_record_is_only_about_the_firings_that_it_names() {
+        let skipped = (10, unflushed(), 55, Scope::Skipped(at(50) + TimeDelta::milliseconds(5)));
+        assert_eq!(joined(&[skipped]), [None, Some((unflushed(), None)), None]);
+
+        let of_others = [5, 25, 70].map(|named| (named, Standing::Sent, named, FIRST));
+        assert_eq!(joined(&of_others), [None, None, None]);
     }
 }

@@ -1,11 +1,11 @@
-//! Reads a [`MergedHistory`] from the decision logs of all nodes: first the firings, and then the decisions about them.
+//! Reads a [`MergedHistory`] from the decision logs of all nodes: the firings, their outcomes, and the decisions.
 
 use chrono::TimeDelta;
 
 use super::{Collector, Gap, MergedHistory, silences::Records};
 use crate::{
     base::{allocator, blocking, clock::Time},
-    history::decision_log::{Beyond, Decision, HistoryPermit, Query, Reader},
+    history::decision_log::{Beyond, Decision, Fact, HistoryPermit, Query, Reader, Record, Selected},
 };
 
 /// How much a history has. Each depth includes those before it.
@@ -15,7 +15,7 @@ pub enum Depth {
     Messages,
     /// The recorded firings.
     Firings,
-    /// Whether each of those firings was sent, which may have happened outside the period, and the versions of silences.
+    /// What each integration got of those firings, even outside the period, and the versions of silences.
     Outcomes,
 }
 
@@ -53,25 +53,28 @@ impl MergedHistory {
         if depth >= Depth::Firings {
             read_firings(reader, query, &mut collector).await;
         }
-        if let Some(afterwards) = collector.afterwards().filter(|_| has_outcomes) {
-            let add = |record: Decision| {
-                collector.add_later_firing(&record);
+        if let Some(all) = collector.firings_before(Time::MAX_UTC).filter(|_| has_outcomes) {
+            let add = |record: Record| {
+                collector.add_record(&record);
                 Time::UNIX_EPOCH
             };
-            reader.all(&only_firings(query, afterwards, now), add).await;
+            let nodes = reader.all(&only(Selected::Outcomes, query, all, now), add).await;
+            collector.note_answers(&nodes);
         }
 
         let wider = Query {
             // A node may record a peer's notification only at its own next flush.
             until: query.until.map(|until| until + TimeDelta::minutes(15)),
-            beyond: if has_outcomes { collector.beyond() } else { None },
+            beyond: if has_outcomes { collector.firings_before(collector.begins()) } else { None },
             // A flush that has muted an alert may be on one node only.
             is_exhaustive: query.is_exhaustive || has_outcomes,
             ..query.clone()
         };
-        let add = |decision: Decision| {
-            also(&decision, &collector);
-            collector.add(&decision);
+        let add = |record: Record| {
+            if let Record::Decision(decision) = &record {
+                also(decision, &collector);
+            }
+            collector.add_record(&record);
             collector.begins()
         };
         let nodes = reader.all(&wider, add).await;
@@ -98,8 +101,10 @@ impl MergedHistory {
         let (since, until) = (Some(self.from), Some(Time::UNIX_EPOCH));
         let query = Query { since, until, silences: true, is_exhaustive: true, ..Query::default() };
 
-        let add = |decision: Decision| {
-            records.add(&decision, self.until, Some(self));
+        let add = |record: Record| {
+            if let Record::Fact(_, Fact::Silence(silence)) = &record {
+                records.add(silence, self.until, Some(self));
+            }
             self.from
         };
         reader.all(&query, add).await;
@@ -110,23 +115,26 @@ impl MergedHistory {
 }
 
 async fn read_firings(reader: &Reader, query: &Query, collector: &mut Collector) {
-    let query = Query { firings: true, is_exhaustive: true, ..query.clone() };
-    let add = |collector: &mut Collector, record: Decision| {
-        collector.add(&record);
+    let query = Query { records: Selected::Firings, is_exhaustive: true, ..query.clone() };
+    let add = |collector: &mut Collector, record: Record| {
+        collector.add_record(&record);
         Time::UNIX_EPOCH
     };
     let nodes = reader.all(&query, |record| add(collector, record)).await;
 
     if let Some(beyond) = collector.doubtful_firings() {
         let since = collector.begins();
-        let earlier = only_firings(&query, beyond, since);
-        reader.all(&earlier, |record| if record.at < since { add(collector, record) } else { Time::UNIX_EPOCH }).await;
+        let earlier = only(Selected::Firings, &query, beyond, since);
+        let is_earlier = |record: &Record| matches!(record, Record::Fact(stamp, _) if stamp.at < since);
+        reader
+            .all(&earlier, |record| if is_earlier(&record) { add(collector, record) } else { Time::UNIX_EPOCH })
+            .await;
     }
     collector.join_firings(&nodes);
 }
 
-/// Returns the query for the firings in `beyond`, and for no others. `now` is any time after the logs' start.
-fn only_firings(query: &Query, beyond: Beyond, now: Time) -> Query {
+/// Returns the query for the `records` about the alerts in `beyond`, and no others. `now` is any time after the logs' start.
+fn only(records: Selected, query: &Query, beyond: Beyond, now: Time) -> Query {
     let never = now + TimeDelta::weeks(1_000);
-    Query { since: Some(never), beyond: Some(beyond), firings: true, is_exhaustive: true, ..query.clone() }
+    Query { since: Some(never), beyond: Some(beyond), records, is_exhaustive: true, ..query.clone() }
 }

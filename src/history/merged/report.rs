@@ -9,7 +9,7 @@ use chrono::NaiveTime;
 use serde::{Deserialize, Serialize};
 
 use self::counting::Counter;
-use super::{Gap, MergedHistory, outcomes::Untold};
+use super::{Gap, MergedHistory, untold::Untold};
 use crate::{
     alert::Labels,
     base::{clock::Time, time_zones::Tz},
@@ -224,7 +224,7 @@ impl Report {
         }
     }
 
-    /// Adds the firings that nobody was told of. `history` must have been read with their outcomes.
+    /// Adds the firings that a receiver did not get. `history` must have been read with their outcomes.
     #[must_use]
     pub fn with_untold(self, history: &MergedHistory, options: &ReportOptions) -> Self {
         Report { untold: Untold::of(history, self.from, |at| options.time(at)), ..self }

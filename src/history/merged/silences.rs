@@ -10,9 +10,9 @@ use chrono::TimeDelta;
 
 use super::{AlertTimeline, Gap, MergedHistory, footprint};
 use crate::{
-    alert::Labels,
+    alert::FingerprintMap,
     base::clock::Time,
-    history::decision_log::{Decision, Muted},
+    history::decision_log::{Muted, SilenceRecord},
     state::silence::{self, Act, END_KEPT_FOR, Silence, SilenceId, Version},
 };
 
@@ -69,10 +69,10 @@ impl Records {
         Records { seen: HashMap::new(), bytes: 0, bytes_max: bytes_max / 4, is_cut: false }
     }
 
-    /// Adds `record` if it is that of a version. `until` is the end of the period. If memory is short, the versions that
+    /// Adds `record`. `until` is the end of the period. If memory is short, the versions that
     /// do not concern the alerts of `history` are dropped first.
-    pub fn add(&mut self, record: &Decision, until: Time, history: Option<&MergedHistory>) {
-        let Some(encoded) = &record.silence else { return };
+    pub fn add(&mut self, record: &SilenceRecord, until: Time, history: Option<&MergedHistory>) {
+        let encoded = &record.version;
         let seen = self.seen.entry(encoded.clone()).or_insert_with(|| {
             self.bytes += footprint::silence(encoded);
             Seen { count: 0, last: record.last, is_concerned: false }
@@ -241,19 +241,46 @@ impl MergedHistory {
         self.silences.at(id, at).filter(|version| is_whole || version.silence.updated_at - at <= SAME_CHANGE)
     }
 
-    /// Whether somebody else's newer acknowledgement covered an alert of the acknowledgement `old` when that ended.
-    pub(super) fn was_taken_over(&self, old: &Silence) -> bool {
-        let is_newer = |other: &&Silence| {
-            (old.starts_at..=old.ends_at).contains(&other.starts_at)
-                && old.ends_at < other.ends_at
-                && other.created_by != old.created_by
-                && other.acknowledgement().is_some()
-        };
-        let newer = Vec::from_iter(self.silences.latest().map(|version| &*version.silence).filter(is_newer));
+    /// Returns for each alert the acknowledgements among `silences` that covered one of its firings, oldest first.
+    pub(super) fn acknowledgements<'s>(
+        &self,
+        silences: impl Iterator<Item = &'s Silence>,
+    ) -> FingerprintMap<Vec<&'s Silence>> {
+        let all = Vec::from_iter(silences.filter(|silence| silence.acknowledgement().is_some()));
+        let alerts = self.alerts.iter().map(|(alert, timeline)| (&timeline.labels, (*alert, timeline)));
 
-        let is_shared =
-            |labels: &Labels| old.matches_once(labels) && newer.iter().any(|other| other.matches_once(labels));
-        !newer.is_empty() && self.alerts.values().any(|timeline| is_shared(&timeline.labels))
+        let mut found = FingerprintMap::<Vec<&Silence>>::default();
+        silence::candidates(&all, &alerts, |index, labels, (alert, timeline)| {
+            let silence = all[index];
+            let firing = timeline.firing_at(silence.ends_at);
+            if firing.is_some_and(|it| it.start <= silence.ends_at && silence.starts_at <= it.until(Time::MAX_UTC))
+                && silence.matches(labels)
+            {
+                found.entry(*alert).or_default().push(silence);
+            }
+        });
+
+        for of_alert in found.values_mut() {
+            of_alert.sort_by_key(|silence| (silence.starts_at, &silence.id));
+            of_alert.dedup_by_key(|silence| &silence.id);
+        }
+        found
+    }
+
+    /// Returns the ids of the acknowledgements among `latest` that ended while a newer one by somebody else covered
+    /// one of their alerts.
+    pub(super) fn taken_over<'s>(&self, latest: &[&'s Version]) -> HashSet<&'s str> {
+        let mut ids = HashSet::new();
+        for of_alert in self.acknowledgements(latest.iter().map(|version| &*version.silence)).values() {
+            for old in of_alert {
+                let later = &of_alert[of_alert.partition_point(|other| other.starts_at < old.starts_at)..];
+                let mut during = later.iter().take_while(|other| other.starts_at <= old.ends_at);
+                if during.any(|other| old.ends_at < other.ends_at && other.created_by != old.created_by) {
+                    ids.insert(old.id.as_str());
+                }
+            }
+        }
+        ids
     }
 
     /// Returns the last version of each silence that muted an alert, or that matched one while it fired.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::history::decision_log::{
     Alert, Answered, Attempt, Claim, Decision, Fact, Group, Logged, NodeAnswer, Outcome, Phase, Query, Reach,
-    ReadLimiter, Routed, Status,
+    ReadLimiter, Record, SilenceRecord, Stamp, Status,
 };
 use crate::{
     base::time_zones::Tz,
@@ -66,6 +66,10 @@ fn failed(node: &str, minute: i64, name: &str) -> Decision {
         handed_over: false,
     };
     Decision { outcome: Outcome::Failed, log: None, attempt: Some(attempt), ..sent(node, minute, name, 0, None) }
+}
+
+fn fact(fact: Fact) -> Record {
+    Record::Fact(Stamp { node: "a".into(), id: 0, at: at(1440) }, fact)
 }
 
 fn history(decisions: &[Decision], nodes: &[NodeAnswer]) -> MergedHistory {
@@ -202,8 +206,7 @@ fn a_history_over_its_memory_limit_drops_the_oldest_events_and_reports_a_gap() {
 #[test]
 fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps() {
     let name = |n: i64| format!("{n}{}", "x".repeat(1_000));
-    let routed = Routed { receivers: ["pager".into()].into(), reaches_nobody: false };
-    let reach = Reach { firings: Some(at(0)), silences: None };
+    let reach = Reach { firings: Some(at(0)), ..Reach::default() };
     let nodes = [NodeAnswer { node: "a".into(), state: Answered::Yes, oldest: Some(at(0)), newest: None, reach }];
 
     // A script has posted each alert once, or Prometheus has repeated them all in the last minute.
@@ -222,7 +225,7 @@ fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps()
                 is_from_script: false,
                 sequel: None,
             };
-            collector.add(&Decision::of_fact(Fact::Firing(note, routed.clone()), &"a".into(), 0, at(1440)));
+            collector.add_record(&fact(Fact::Firing(note, ["pager".into()].into())));
         }
         collector.join_firings(&nodes);
         for n in (0..1200).rev() {
@@ -235,7 +238,7 @@ fn a_storm_of_running_firings_is_cut_to_the_memory_limit_and_reports_both_gaps()
         let later = firings.filter(|firing| firing.is_running && firing.start > dropped_until).count();
         assert_eq!(later, (0..1200).filter(|n| at(*n) > dropped_until).count());
         assert!(history.alerts.len() > 100 && footprint::history(&history) <= 1 << 20, "{}", history.alerts.len());
-        assert_eq!(outcomes::Untold::of(&history, at(0), |_| String::new()).untold_count, 0);
+        assert_eq!(untold::Untold::of(&history, at(0), |_| String::new()).untold_count, 0);
     }
 }
 
@@ -253,33 +256,30 @@ fn a_history_that_is_cut_never_begins_after_its_end() {
 }
 
 #[test]
-fn whether_an_inferred_firing_was_sent_after_the_period_is_not_known() {
-    for (until, cause) in [(None, "failing receiver"), (Some(at(60)), "not known")] {
-        let mut collector = Collector::new(&Query { since: Some(at(0)), until, ..Query::default() }, at(1440));
-        collector.add(&failed("a", 1, "A"));
+fn a_firing_without_outcomes_has_only_what_a_recorded_message_says() {
+    let old = sent("a", 1, "Old", -5, None);
+    let ended = |name, start| Decision { outcome: Outcome::NotDue, ..sent("a", 9, name, start, Some(8)) };
+    let decisions =
+        [sent("a", 1, "Sent", 0, None), ended("Sent", 0), failed("a", 1, "Failed"), ended("Failed", 0), old];
+    let timeline = timeline_of(&decisions, 10);
 
-        let untold = outcomes::Untold::of(&collector.finish(&[]), at(0), |_| String::new()).untold;
-        assert_eq!(Vec::from_iter(untold.iter().map(|firing| &*firing.cause)), [cause]);
-    }
+    let untold = timeline.untold.untold.iter().map(|it| (&*it.labels["alertname"], &*it.cause));
+    assert_eq!(Vec::from_iter(untold), [("Failed", "not known")]);
+    let first = Vec::from_iter(timeline.summary_rows().into_iter().map(|row| format!("{} {}", row[0], row[4])));
+    assert_eq!(first, ["Old not known", "Failed not known", "Sent 00:01:00 to pager"]);
 }
 
 #[test]
-fn the_summary_does_not_know_who_accepted_a_firing_whose_first_decisions_were_not_read() {
-    for (start, accepted) in [(0, "-"), (-5, "not known")] {
-        let mut decision = failed("a", 1, "A");
-        decision.alerts[0].starts_at = Some(at(start));
-        assert_eq!(timeline_of(&[decision], 10).summary_rows()[0][4], accepted);
-    }
-}
+fn a_node_that_has_left_is_named_by_its_recorded_address() {
+    let name = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
+    let mut collector = Collector::new(&Query::default(), at(1440));
+    collector.add_record(&fact(Fact::Departure { peer: name.into(), address: Some("10.0.0.2:9094".into()) }));
+    let own =
+        NodeAnswer { node: "a".into(), state: Answered::Yes, oldest: None, newest: None, reach: Reach::default() };
 
-#[test]
-fn the_summary_knows_that_nobody_accepted_an_old_firing_without_an_integration() {
-    let mut decision = failed("a", 1, "A");
-    decision.alerts[0].starts_at = Some(at(-5));
-    let mut history = history(&[decision], &[]);
-    history.alerts.values_mut().for_each(|timeline| timeline.firings[0].reaches_nobody = true);
-
-    assert!(!outcomes::by_name(&history, at(0)).0[0].lacks_messages);
+    let mut history = collector.finish(&[own]);
+    history.name_nodes(&BTreeMap::new());
+    assert!(history.gaps.contains(&Gap::Node("10.0.0.2:9094 (…Q69G5FAV)".into(), Answered::No)), "{:?}", history.gaps);
 }
 
 #[test]
@@ -412,7 +412,8 @@ fn a_report_does_not_count_what_was_cut_from_a_message() {
 }
 
 fn timeline_of(decisions: &[Decision], lines_max: usize) -> timeline::Timeline {
-    let options = timeline::TimelineOptions { zone: Tz::UTC, has_heartbeats: false, lines_max, is_shadow: false };
+    let options =
+        timeline::TimelineOptions { zone: Tz::UTC, has_heartbeats: false, lines_max, is_shadow: false, is_page: false };
     timeline::Timeline::of(history(decisions, &[]), at(0), &options)
 }
 
@@ -432,16 +433,16 @@ fn a_storm_folds_into_counted_lines_and_its_cause_keeps_its_own() {
     let timeline = timeline_of(&Vec::from_iter(hosts.chain(names).chain([of_host(2, "SwitchDown", 0)])), 100);
 
     let lines = Vec::from_iter(timeline.events.iter().map(|line| (line.kind.as_str(), line.count, line.text.as_str())));
-    let checks = "300 alerts (1 Check000, 1 Check001, 1 Check002 and 297 more)";
+    let checks = "300 alerts (1 Check000, 1 Check001, 1 Check002 and 297 others)";
     assert_eq!(
         lines,
         [
             ("fired", 500, "500 alerts (500 HostDown)"),
             ("fired", 1, "SwitchDown host=h0"),
-            ("notified", 500, "500 notifications to pager (webhook[0]): firing 500 alerts (500 HostDown)"),
-            ("notified", 1, "pager (webhook[0]): firing SwitchDown host=h0"),
+            ("notified", 500, "500 notifications to pager (webhook): firing 500 alerts (500 HostDown)"),
+            ("notified", 1, "pager (webhook): firing SwitchDown host=h0"),
             ("fired", 300, checks),
-            ("notified", 300, format!("300 notifications to pager (webhook[0]): firing {checks}").as_str()),
+            ("notified", 300, format!("300 notifications to pager (webhook): firing {checks}").as_str()),
         ]
     );
     assert!(timeline.gaps.is_empty() && timeline.events.iter().all(|line| line.alerts.len() <= 10));
@@ -466,9 +467,12 @@ fn too_many_changes_of_silences_push_no_notification_out_of_the_history() {
         let start = at(0) + TimeDelta::seconds(number);
         let silence = Silence::with_matchers(&number.to_string(), Vec::new(), start, at(2000), start);
         let version = Version::encode(&silence, Some(Act::Created));
-        Decision { silence: Some(version.into()), at: start, last: start, ..sent("a", 0, "A", 0, None) }
+        fact(Fact::Silence(SilenceRecord { version: version.into(), count: 1, last: start }))
     };
-    let history = history(&Vec::from_iter([sent("a", 1, "A", 0, None)].into_iter().chain((0..50_000).map(made))), &[]);
+    let mut collector = Collector::new(&Query { since: Some(at(0)), ..Query::default() }, at(1440)).within(BYTES_MAX);
+    collector.add(&sent("a", 1, "A", 0, None));
+    (0..50_000).for_each(|number| collector.add_record(&made(number)));
+    let history = collector.finish(&[]);
 
     assert_eq!((history.notifications.len(), &*history.gaps), (1, &[Gap::ManySilences][..]));
     assert!(history.silences.latest().count() < 12_000 && history.silences.at("49999", at(1440)).is_some());
@@ -503,15 +507,21 @@ fn a_folded_line_says_when_it_ends_and_hides_no_other_status() {
     assert_eq!(
         Vec::from_iter(notified.map(|line| line.text.as_str())),
         [
-            "6 notifications to pager (webhook[0]): firing 6 alerts (6 HostDown); up to 00:02:25",
-            "pager (webhook[0]): resolved HostDown host=h6"
+            "6 notifications to pager (webhook): firing 6 alerts (6 HostDown); up to 00:02:25",
+            "pager (webhook): resolved HostDown host=h6"
         ]
     );
 }
 
 #[test]
 fn a_timeline_from_before_the_record_names_no_time_for_its_beginning() {
-    let options = timeline::TimelineOptions { zone: Tz::UTC, has_heartbeats: false, lines_max: 10, is_shadow: false };
+    let options = timeline::TimelineOptions {
+        zone: Tz::UTC,
+        has_heartbeats: false,
+        lines_max: 10,
+        is_shadow: false,
+        is_page: false,
+    };
     let nodes = [NodeAnswer {
         node: "a".into(),
         state: Answered::Yes,

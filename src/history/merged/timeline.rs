@@ -1,7 +1,9 @@
 //! One timeline for all alerts of a [`MergedHistory`]: what happened in a period, oldest first.
 //!
-//! It begins with a summary of the firings. This file folds the events into lines, and `wording` puts a line into words.
+//! It begins with a summary of the firings. This file folds the events into lines, `wording` puts a line into
+//! words, and `rows` sorts the events for the page's picture.
 
+mod rows;
 mod silence_wording;
 mod wording;
 
@@ -12,11 +14,12 @@ use std::{
 
 use serde::Serialize;
 
-pub use self::silence_wording::changes;
 use self::wording::Wording;
+pub use self::{rows::NameRow, silence_wording::changes};
 use super::{
     Depth, Event, Gap, MergedHistory, What,
-    outcomes::{self, NameSummary, Untold},
+    summary::{self, NameSummary},
+    untold::Untold,
     words::{self, word},
 };
 use crate::{
@@ -31,9 +34,10 @@ use crate::{
 const ALIKE_MAX: usize = 5;
 /// More lines than this in one minute become one line if they are of the same [`Kind`].
 const OF_A_KIND_MAX: usize = 20;
-/// The maximum numbers of alert names, and of lines about firings that nobody was told of, in the text and on the page.
+/// The maximum numbers of alert names, and of lines in each section of what receivers did not get, in the text and on
+/// the page.
 const NAMES_MAX: usize = 50;
-const UNTOLD_MAX: usize = 20;
+pub const UNTOLD_MAX: usize = 20;
 
 pub struct TimelineOptions {
     pub zone: Tz,
@@ -42,6 +46,8 @@ pub struct TimelineOptions {
     /// No further minute is added once the timeline has this many lines. The newest minutes come first.
     pub lines_max: usize,
     pub is_shadow: bool,
+    /// Whether the timeline gets the rows of a picture, and its lines name more of their alerts.
+    pub is_page: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -63,6 +69,9 @@ pub struct Timeline {
     #[serde(flatten)]
     pub untold: Untold,
     pub events: Vec<Line>,
+    /// A row for each of the first names of `summary`. Only the page has them.
+    #[serde(skip)]
+    pub rows: Vec<NameRow>,
     #[serde(skip)]
     zone: Tz,
 }
@@ -83,6 +92,9 @@ pub struct Line {
     pub kind: Kind,
     /// The number of events that the line stands for.
     pub count: usize,
+    /// Whether the events are ends that no post brought about.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub expired: bool,
     pub text: String,
     /// The first alerts of the events.
     pub alerts: Vec<Listed>,
@@ -122,6 +134,9 @@ pub struct MutedBy {
 pub struct Listed {
     pub fingerprint: String,
     pub labels: Labels,
+    /// The alert's name with the labels that tell it from the others. Only a page's line about several has it.
+    #[serde(skip)]
+    pub name: String,
 }
 
 /// What happened to a silence, and how the silence was afterwards.
@@ -152,6 +167,7 @@ pub enum Kind {
     Undelivered,
     Muted,
     Silence,
+    Reloaded,
 }
 
 impl Kind {
@@ -165,6 +181,7 @@ impl Kind {
             What::NeverDelivered(_) => Kind::Undelivered,
             What::Muted(..) => Kind::Muted,
             What::Silence(_) => Kind::Silence,
+            What::Reloaded(_) => Kind::Reloaded,
         }
     }
 
@@ -179,20 +196,37 @@ impl Kind {
             Kind::Undelivered => "undelivered",
             Kind::Muted => "muted",
             Kind::Silence => "silence",
+            Kind::Reloaded => "reloaded",
         }
+    }
+}
+
+impl Line {
+    /// Returns what people are told of the line's kind. For programs, an expiry is of the kind `resolved`.
+    #[must_use]
+    pub fn word(&self) -> &'static str {
+        if self.expired { "expired" } else { self.kind.as_str() }
     }
 }
 
 impl Timeline {
     /// Reads the timeline of the alerts, receivers and period that `query` selects, from all nodes that answer.
+    /// `addresses` has those of the cluster's members by name.
     pub async fn read(
         reader: &Reader,
         silences: &Silences,
+        addresses: &BTreeMap<String, String>,
         query: &Query,
         options: &TimelineOptions,
         now: Time,
     ) -> Self {
         let mut history = MergedHistory::read(reader, query, Depth::Outcomes, now).await;
+        history.name_nodes(addresses);
+        // A reload explains nothing if a filter has found nothing.
+        if history.alerts.is_empty() && query.is_filtered() {
+            history.reloads.clear();
+        }
+
         blocking::run(|| {
             history.add_stored_silences(silences.all());
             Timeline::of(history, query.since.unwrap_or(Time::UNIX_EPOCH), options)
@@ -209,8 +243,9 @@ impl Timeline {
         let heartbeats_left_out = if options.has_heartbeats { 0 } else { history.leave_out_heartbeats() };
 
         let all = history.events(earliest);
-        let (events, left_out) = newest_lines(&bundled(&all), &Wording::new(&history, zone), options.lines_max);
-        let (summary, summary_count) = outcomes::by_name(&history, earliest);
+        let (events, left_out) = newest_lines(&bundled(&all), &Wording::new(&history, options), options.lines_max);
+        let (summary, summary_count) = summary::by_name(&history, earliest);
+        let rows = if options.is_page { rows::of(&history, &all, &summary) } else { Vec::new() };
 
         let text = |gap: &Gap| match gap {
             // The history begins no later than it ends, so its start may not be that of the record.
@@ -234,34 +269,50 @@ impl Timeline {
             summary_count,
             untold: Untold::of(&history, earliest, |at| words::time(zone, at)),
             events,
+            rows,
             zone,
         }
     }
 
     /// The heads of the columns of [`Self::summary_rows`].
-    pub const SUMMARY_HEADS: [&str; 6] =
-        ["Alert", "Severity", "Firings", "First began", "First accepted", "Acknowledged by"];
+    pub const SUMMARY_HEADS: [&str; 7] =
+        ["Alert", "Severity", "Firings", "First fired", "First sent", "Last ended", "Acknowledged"];
 
     /// Returns the cells of the summary's first rows.
     #[must_use]
-    pub fn summary_rows(&self) -> Vec<[String; 6]> {
-        let or_dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-        let row = |name: &NameSummary| {
-            let accepted = name.notified_at.zip(name.receiver.as_deref()).map(|(at, receiver)| {
-                let [began, at] = [name.first_fired_at, at].map(|at| self.zone.wall_clock(at));
-                let format = if began.date() == at.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" };
-                format!("{} by {}", at.format(format), word(receiver))
-            });
-            [
-                if name.alertname.is_empty() { "(no name)".to_owned() } else { word(&name.alertname) },
-                or_dash(name.severity.as_deref().map(word)),
-                name.firings.to_string(),
-                self.time(name.first_fired_at),
-                or_dash(accepted.or_else(|| name.lacks_messages.then(|| "not known".to_owned()))),
-                or_dash(name.acknowledged_by.as_deref().map(word)),
-            ]
+    pub fn summary_rows(&self) -> Vec<[String; 7]> {
+        self.summary.iter().take(NAMES_MAX).map(|name| self.summary_row(name)).collect()
+    }
+
+    fn summary_row(&self, name: &NameSummary) -> [String; 7] {
+        let time = |at: Time| {
+            let [began, at] = [name.first_fired_at, at].map(|at| self.zone.wall_clock(at));
+            at.format(if began.date() == at.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" }).to_string()
         };
-        self.summary.iter().take(NAMES_MAX).map(row).collect()
+
+        let sent = match name.notified_at.zip(name.receiver.as_deref()) {
+            Some((at, receiver)) => format!("{} to {}", time(at), word(receiver)),
+            None if name.lacks_messages => "not known".to_owned(),
+            None if name.was_open => "before it fired again".to_owned(),
+            None => "-".to_owned(),
+        };
+        let ended = match (name.still_firing, name.last_ended_at) {
+            (0, Some(at)) => time(at),
+            (0, None) => "not known".to_owned(),
+            (1, _) => "still fires".to_owned(),
+            (count, _) => format!("{count} still fire"),
+        };
+        let acknowledged = name.acknowledged_at.zip(name.acknowledged_by.as_deref());
+
+        [
+            if name.alertname.is_empty() { "(no name)".to_owned() } else { word(&name.alertname) },
+            name.severity.as_deref().map_or_else(|| "-".to_owned(), word),
+            name.firings.to_string(),
+            self.time(name.first_fired_at),
+            sent,
+            ended,
+            acknowledged.map_or_else(|| "-".to_owned(), |(at, by)| format!("{} by {}", time(at), word(by))),
+        ]
     }
 
     /// Returns the sentence about the alert names that have no row, if there are any.
@@ -270,30 +321,25 @@ impl Timeline {
         (self.summary_count > NAMES_MAX).then(|| format!("and {} more alert names", self.summary_count - NAMES_MAX))
     }
 
-    #[must_use]
-    pub fn untold_lines(&self) -> Vec<String> {
-        self.untold.lines(UNTOLD_MAX)
-    }
-
     fn write_summary(&self, out: &mut String) {
         if self.summary.is_empty() {
             return;
         }
 
+        for section in &self.untold.untold_sections {
+            let _ = writeln!(out, "{}:\n- {}", section.heading(), section.texts(UNTOLD_MAX).join("\n- "));
+        }
+
         let mut rows = self.summary_rows();
         rows.insert(0, Self::SUMMARY_HEADS.map(str::to_owned));
         let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-        let widths: [usize; 6] = std::array::from_fn(width);
+        let widths: [usize; 7] = std::array::from_fn(width);
         for row in &rows {
             let cells = Vec::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")));
             let _ = writeln!(out, "  {}", cells.join("  ").trim_end());
         }
         if let Some(more) = self.more_names() {
             let _ = writeln!(out, "  {more}");
-        }
-
-        if self.untold.untold_count > 0 {
-            let _ = writeln!(out, "{}:\n- {}", self.untold.title(), self.untold_lines().join("\n- "));
         }
     }
 
@@ -319,9 +365,9 @@ impl Timeline {
         self.write_summary(&mut out);
 
         out += if self.events.is_empty() { "\nNothing is recorded.\n" } else { "\n" };
-        let width = self.events.iter().map(|line| line.kind.as_str().len()).max().unwrap_or(0);
+        let width = self.events.iter().map(|line| line.word().len()).max().unwrap_or(0);
         for line in &self.events {
-            let _ = writeln!(out, "{}  {:width$}  {}", self.time(line.at), line.kind.as_str(), line.text);
+            let _ = writeln!(out, "{}  {:width$}  {}", self.time(line.at), line.word(), line.text);
         }
         out
     }
@@ -399,10 +445,10 @@ fn folded<'e, 'h>(bundles: &[Bundle<'e, 'h>], wording: &Wording<'_>) -> Vec<Bund
     }
 
     let mut lines: Vec<Vec<usize>> = Vec::new();
-    for topics in kinds.into_values() {
+    for (kind, topics) in kinds {
         let mut of_kind = Vec::new();
         for alike in topics.into_values() {
-            if alike.len() > ALIKE_MAX {
+            if alike.len() > ALIKE_MAX || kind == Kind::Reloaded {
                 of_kind.push(alike);
             } else {
                 of_kind.extend(alike.into_iter().map(|index| vec![index]));

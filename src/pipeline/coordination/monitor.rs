@@ -68,7 +68,8 @@ impl Monitor {
 
         for name in self.membership.take_lost(&view, now) {
             self.claims.on_peer_lost(&name, now);
-            self.decisions.note_departure(&name);
+            let member = view.members.iter().find(|member| *member.name == *name);
+            self.decisions.note_departure(&name, member.map(|member| member.address));
         }
         if self.membership.update_order(cluster.name(), &view) {
             for key in self.claims.on_new_order() {

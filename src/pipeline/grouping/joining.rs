@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use super::{
+    account::Account,
     group::{Group, GroupState},
     members::{Member, Role},
     schedule::{Arrival, Onset},
 };
 use crate::{
-    alert::{Alert, Source},
-    base::clock::Time,
+    alert::{Alert, Entry, Source},
+    base::{clock::Time, durations::NETWORK_DELAY},
     pipeline::{
         notify::{
             dedup::{self, AlertSnapshot, Dedup, NotifiedAs},
@@ -203,8 +204,21 @@ impl Joining<'_> {
         if kind != JoinedAs::End {
             new.role = Role::Active;
         }
+        new.account = self.account(&new.entry);
         state.members.push(new);
         Some(kind)
+    }
+
+    fn account(&self, entry: &Entry) -> Account {
+        let began = Time::from_timestamp_micros(entry.firing_mark()).unwrap_or_default();
+        // A peer's copy may come late, but a post is grouped before it is answered, however long that takes.
+        let arrived = if self.is_posted() { self.alert.updated_at } else { self.now };
+        if self.trigger == Trigger::Event && arrived - began <= NETWORK_DELAY {
+            return Account::of_mark(entry);
+        }
+
+        // If the receiver had the alert before a reload, its former group has recorded that.
+        Account::of_running(entry, &self.alert, matches!(self.trigger, Trigger::Reload { .. }), self.now)
     }
 
     fn opening(&self) -> Arrival {

@@ -3,6 +3,7 @@
 //! | file | job |
 //! |---|---|
 //! | `schedule`, `members`, `group` | the flush times, the alerts and the remaining state of one group |
+//! | `account` | what the history needs to know of a member's current firing |
 //! | `timers`, `finished`, `groups` | the timers, the resolved alerts that have left their groups, and all groups |
 //! | `target`, `logs` | a group's integrations, and their entries in the notification log |
 //! | `observer` | the callbacks through which `pipeline::report` learns of changes in a group |
@@ -19,6 +20,7 @@
 //!   have deleted the group and created another.
 //! * A *tick* is the time for which a flush is scheduled.
 
+pub(super) mod account;
 pub(super) mod finished;
 pub(super) mod follow;
 pub(super) mod group;

@@ -3,10 +3,13 @@
 
 use std::sync::Arc;
 
-use super::group::{Group, GroupState};
+use super::{
+    group::{Group, GroupState},
+    members::Member,
+};
 use crate::{
     alert::Entry,
-    pipeline::routing::plan::{IntegrationInfo, RouteInfo},
+    pipeline::routing::plan::{Epoch, IntegrationInfo, RouteInfo},
     state::nflog::AlertHash,
 };
 
@@ -19,6 +22,16 @@ pub(crate) trait Observer: Send + Sync {
 
     /// Called when a resolved alert has left its group.
     fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry);
+
+    /// Called before the members that `leaves` selects may leave `group`. `reloaded` is the new configuration, if that
+    /// is the cause.
+    fn alerts_leave(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        leaves: &dyn Fn(&Member) -> bool,
+        reloaded: Option<&Epoch>,
+    );
 
     /// Called when a resolved alert is dropped from its group because its resolution could not be notified in time.
     fn end_given_up(&self);

@@ -73,6 +73,10 @@ impl GroupSweeper {
         let kept_for =
             if self.alerts.is_nearly_full() { delta(route.route.group_interval.max(EPISODE_MIN)) } else { END_DUE_MAX };
 
+        if is_all_delivered {
+            self.observer.alerts_leave(group, state, &Member::may_leave, None);
+        }
+
         let mut ends = Vec::new();
         state.members.retain(|member| {
             if !member.may_leave() {

@@ -8,12 +8,13 @@
 mod decisions;
 mod events;
 mod log;
+mod outcomes;
 mod spans;
 mod throttle;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter};
+use self::{decisions::DecisionWriter, events::EventWriter, log::LogWriter, outcomes::OutcomeWriter};
 use crate::{
     alert::{Alert, Entry, own::is_drill_alert},
     base::{
@@ -28,6 +29,7 @@ use crate::{
         },
         grouping::{
             group::{Group, GroupState},
+            members::Member,
             observer::Observer,
             target::Target,
         },
@@ -47,6 +49,7 @@ pub(crate) struct Reporter {
     log: LogWriter,
     events: EventWriter,
     decisions: DecisionWriter,
+    pub outcomes: OutcomeWriter,
 }
 
 impl Reporter {
@@ -58,6 +61,7 @@ impl Reporter {
             log: LogWriter::new(parts.clock.clone()),
             events: EventWriter::new(parts),
             decisions: DecisionWriter::new(parts),
+            outcomes: OutcomeWriter::new(parts),
         }
     }
 
@@ -142,6 +146,7 @@ impl Reporter {
         spans::attempt_ended(span, record);
         self.log.attempt(record);
         self.decisions.attempt(record);
+        self.outcomes.attempt(record);
     }
 
     /// Sets `alertmanager_notification_failing_seconds` to the age of the oldest of the `failing` deliveries in each
@@ -189,6 +194,16 @@ impl Observer for Reporter {
 
     fn alert_resolved(&self, group: &Group, route: &RouteInfo, entry: &Entry) {
         self.events.record_resolved(group, route, entry);
+    }
+
+    fn alerts_leave(
+        &self,
+        group: &Group,
+        state: &mut GroupState,
+        leaves: &dyn Fn(&Member) -> bool,
+        reloaded: Option<&Epoch>,
+    ) {
+        self.outcomes.close(group, state, leaves, reloaded);
     }
 
     fn end_given_up(&self) {

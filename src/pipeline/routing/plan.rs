@@ -17,7 +17,7 @@ use crate::{
     alert::timeinterval::TimeInterval,
     base::metrics::Metrics,
     config::model::{Config, Receiver, Route},
-    history::decision_log::{Routed, RoutesOf},
+    history::decision_log::RoutesOf,
     net::http_client::TlsUse,
     pipeline::{
         inhibit::Inhibitor,
@@ -177,12 +177,7 @@ impl Epoch {
     /// Returns the function that tells the decision log where an alert is routed.
     pub fn routes_of(&self) -> RoutesOf {
         let router = Arc::clone(&self.router);
-        let notifies = Vec::from_iter(self.routes.iter().map(|route| !route.integrations.is_empty()));
-        Arc::new(move |alert, labels| {
-            let paths = router.paths_of(alert, labels);
-            let reaches_nobody = paths.routes.iter().all(|index| notifies.get(index.0 as usize) != Some(&true));
-            Routed { receivers: Arc::clone(&paths.receivers), reaches_nobody }
-        })
+        Arc::new(move |alert, labels| router.receivers_of(alert, labels))
     }
 
     pub fn route(&self, index: RouteIndex) -> Option<&Arc<RouteInfo>> {

@@ -3,11 +3,16 @@
 //! An expiry changes nothing in the store. So it is noted when the alert is next changed or removed, with its own time.
 //! The decision log also looks for expiries, since a kill may come first.
 
+use chrono::TimeDelta;
+
 use super::tombstones::Tombstones;
 use crate::{
     alert::{Alert, Entry, Fingerprint, FingerprintMap, Labels, Posted, Source},
     base::{clock::Time, shrink::shrink},
 };
+
+/// The most memory that notes may hold while they wait for the decision log's writer, which a disk can hold up.
+const PENDING_BYTES_MAX: usize = 16 << 20;
 
 /// What one node knows about one firing of an alert.
 #[derive(Clone, Debug, PartialEq)]
@@ -135,6 +140,9 @@ pub(super) struct FiringNotes {
     /// When the node was last stopped in good order. It has seen the expiries up to then.
     stopped_at: Option<Time>,
     pending: Vec<FiringNote>,
+    pending_bytes: usize,
+    /// When the first note was dropped for lack of room, since the notes were last taken.
+    dropped_from: Option<Time>,
     /// The stored alerts whose last firing is a [`Sequel`].
     resumed: FingerprintMap<Resumed>,
 }
@@ -149,8 +157,21 @@ impl FiringNotes {
         !self.pending.is_empty()
     }
 
-    pub fn take(&mut self) -> Vec<FiringNote> {
-        std::mem::take(&mut self.pending)
+    pub fn take(&mut self) -> (Vec<FiringNote>, Option<Time>) {
+        self.pending_bytes = 0;
+        (std::mem::take(&mut self.pending), self.dropped_from.take())
+    }
+
+    fn push(&mut self, note: FiringNote, now: Time) {
+        if self.pending_bytes > PENDING_BYTES_MAX {
+            self.dropped_from.get_or_insert(now);
+            return;
+        }
+
+        // A note shares the labels of its alert, unless the store has dropped that.
+        let labels = if note.stage == FiringStage::Vanished { note.labels.size() } else { 0 };
+        self.pending_bytes += size_of::<FiringNote>() + labels;
+        self.pending.push(note);
     }
 
     /// Returns what is remembered of an alert that is about to be added to the store.
@@ -177,6 +198,7 @@ impl FiringNotes {
                     let start = self.note(entry, &times, FiringStage::Running).start;
                     let resumed = Resumed { sequel: Sequel::AfterAbsence, start, learned: after.updated_at };
                     self.resumed.insert(entry.fingerprint(), resumed);
+                    mark(entry, after.updated_at, Some(times.updated_at));
                     return;
                 }
 
@@ -197,7 +219,9 @@ impl FiringNotes {
         };
 
         if !after.is_explicit {
-            return self.begin(entry, &after, past_end);
+            let note = self.begin(entry, &after, past_end);
+            mark(entry, note.learned, last_post);
+            return self.push(note, now);
         }
 
         // Prometheus repeats an end, and a script may post one without a start. Merging can join two of the latter to
@@ -210,7 +234,8 @@ impl FiringNotes {
         if let Some(end) = end.filter(|end| is_new && start < *end) {
             self.resumed.remove(&entry.fingerprint());
             let note = self.note(entry, &after, FiringStage::Over(end));
-            self.pending.push(FiringNote { start, learned: end, ..note });
+            mark(entry, after.updated_at, last_post);
+            self.push(FiringNote { start, learned: end, ..note }, now);
         }
     }
 
@@ -256,7 +281,7 @@ impl FiringNotes {
         !is_event && times.end > self.stopped_at
     }
 
-    fn begin(&mut self, entry: &Entry, times: &Times, past_end: Option<PastEnd>) {
+    fn begin(&mut self, entry: &Entry, times: &Times, past_end: Option<PastEnd>) -> FiringNote {
         let overlapped = past_end.filter(|past| times.start < past.at);
         // One Prometheus of a pair may still post a firing that the other one has ended. That is the same firing.
         if overlapped.is_none_or(|past| !past.is_explicit || times.is_from_script || self.has_one_sender) {
@@ -269,7 +294,7 @@ impl FiringNotes {
             };
         }
 
-        self.pending.push(self.note(entry, times, FiringStage::Began));
+        self.note(entry, times, FiringStage::Began)
     }
 
     fn end(&mut self, entry: &Entry, mut times: Times, after: &Times, stage: FiringStage, now: Time) {
@@ -283,7 +308,7 @@ impl FiringNotes {
             times.updated_at = now;
         }
 
-        self.pending.push(self.note(entry, &times, stage));
+        self.push(self.note(entry, &times, stage), now);
     }
 
     fn note(&self, entry: &Entry, times: &Times, stage: FiringStage) -> FiringNote {
@@ -299,6 +324,13 @@ impl FiringNotes {
             sequel: resumed.map(|it| it.sequel),
         }
     }
+}
+
+/// Marks `entry` with a firing that the node has `learned` of. Groups name the firing before by a post up to its
+/// `last_post`, so the mark has to be later than that.
+fn mark(entry: &Entry, learned: Time, last_post: Option<Time>) {
+    let after_last = last_post.and_then(|at| at.checked_add_signed(TimeDelta::microseconds(1)));
+    entry.mark_firing(after_last.map_or(learned, |at| at.max(learned)));
 }
 
 /// Returns how the firing `before` has ended, or `None` if it goes on in `after`. `expiry` is its end if that has passed.

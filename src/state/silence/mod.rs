@@ -60,7 +60,7 @@ pub use renewal::{ACK_MAX, ACK_PREFIX};
 pub use rights::{Forbidden, Rights, User};
 pub use schedule::{Days, EVERY_PREFIX, Schedule, ScheduleError, Window};
 pub use table::Counts;
-pub use versions::{Recorder, Revision, Version, matching};
+pub use versions::{Recorder, Revision, Version, candidates, matching};
 
 /// The name of the snapshot file, which Alertmanager reads and writes too.
 const SNAPSHOT: &str = "silences";

@@ -12,7 +12,10 @@ use super::{
     wire::{self, MeshSilence},
 };
 use crate::{
-    alert::{Labels, matcher::Matcher},
+    alert::{
+        Labels,
+        matcher::{MatchOp, Matcher},
+    },
     base::text::cut_bytes,
 };
 
@@ -20,7 +23,7 @@ use crate::{
 const MATCHERS_BYTES_MAX: usize = 512;
 const COMMENT_BYTES_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 128;
-/// The maximum number of silences whose regular expressions [`matching`] keeps compiled at once.
+/// The maximum number of silences whose regular expressions [`candidates`] keeps compiled at once.
 const COMPILED_MAX: usize = 100;
 
 /// A change of this node's silences, made here or received from a peer. Automatic renewals are left out.
@@ -185,32 +188,75 @@ pub fn matching<'a, F: Fn(&Silence) -> bool>(
     silences: &[&Silence],
     alerts: &(impl Iterator<Item = (&'a Labels, F)> + Clone),
 ) -> Vec<bool> {
+    let mut matched = vec![false; silences.len()];
+    candidates(silences, alerts, |at, labels, counts| {
+        matched[at] = matched[at] || (counts(silences[at]) && silences[at].matches(labels));
+    });
+    matched
+}
+
+/// Calls `each` for the pairs of one of `silences` and one of `alerts` that may match, perhaps more than once. It gets
+/// the silence's position, and the alert's labels and value. Most other pairs cost nothing.
+pub fn candidates<'a, A>(
+    silences: &[&Silence],
+    alerts: &(impl Iterator<Item = (&'a Labels, A)> + Clone),
+    mut each: impl FnMut(usize, &Labels, &A),
+) {
     let is_released = |matcher: &Matcher| matcher.op().is_regex() && !matcher.is_compiled();
     let (released, ready): (Vec<usize>, Vec<usize>) =
         (0..silences.len()).partition(|at| silences[*at].matcher_sets.iter().flatten().any(is_released));
 
-    let mut matched = vec![false; silences.len()];
     let mut try_out = |batch: &[usize]| {
         let mut index = Index::default();
-        for (slot, at) in (1..).zip(batch) {
-            index.insert(slot, silences[*at]);
+        let mut unindexed: BTreeMap<&str, Vec<(usize, &Matcher)>> = BTreeMap::new();
+        for (slot, &at) in (1..).zip(batch) {
+            let keys = index.insert(slot, silences[at]);
+            if let Some(expression) = required_expression(silences[at]).filter(|_| keys.is_empty()) {
+                index.remove(slot, &keys);
+                unindexed.entry(expression.name()).or_default().push((at, expression));
+            }
         }
-        for (labels, counts) in alerts.clone() {
+        let shared = unindexed.values().flat_map(|all| all.chunks(COMPILED_MAX));
+        let shared = Vec::from_iter(shared.map(|some| (any_of(some), some)));
+
+        for (labels, alert) in alerts.clone() {
             index.candidates(labels, 0, |slot, _| {
-                let Some(&at) = usize::try_from(slot - 1).ok().and_then(|slot| batch.get(slot)) else { return };
-                matched[at] = matched[at] || (counts(silences[at]) && silences[at].matches(labels));
+                if let Some(&at) = usize::try_from(slot - 1).ok().and_then(|slot| batch.get(slot)) {
+                    each(at, labels, &alert);
+                }
             });
+            for (_, some) in shared.iter().filter(|(any, _)| any.as_ref().is_none_or(|any| any.matches(labels))) {
+                some.iter().for_each(|(at, _)| each(*at, labels, &alert));
+            }
         }
     };
 
-    try_out(&ready);
+    if !ready.is_empty() {
+        try_out(&ready);
+    }
     for batch in released.chunks(COMPILED_MAX) {
         try_out(batch);
         for at in batch {
             silences[*at].release();
         }
     }
-    matched
+}
+
+/// Returns the longest regular expression that every alert of `silence` has to match.
+fn required_expression(silence: &Silence) -> Option<&Matcher> {
+    let [set] = &silence.matcher_sets[..] else { return None };
+    // `\Q` without its end would quote the expressions that follow it in `any_of`.
+    let is_plain = |it: &&Matcher| {
+        it.op() == MatchOp::Regex && !limits_label_names(it.name(), it.op(), it.value()) && !it.value().contains(r"\Q")
+    };
+    set.iter().filter(is_plain).max_by_key(|it| it.value().len())
+}
+
+/// Joins `expressions` for one label, so that one pass over a value rules out all of them. Returns `None` if the result
+/// is too large.
+fn any_of(expressions: &[(usize, &Matcher)]) -> Option<Matcher> {
+    let texts = Vec::from_iter(expressions.iter().map(|(_, it)| format!("(?:{})", it.value())));
+    Matcher::new(MatchOp::Regex, expressions.first()?.1.name(), texts.join("|")).ok()
 }
 
 #[cfg(test)]
@@ -266,6 +312,20 @@ mod tests {
 
         assert_eq!(act(Some(&first), &renewed), None);
         assert_eq!(act(Some(&first), &Silence { updated_at: at(1), ..renewed }), Some(Act::Extended));
+    }
+
+    #[test]
+    fn an_alert_is_not_tried_against_expressions_that_one_pass_rules_out() {
+        let silences = Vec::from_iter((0..250).map(|n| silence(&format!("(?i).*db{n}x.*"))));
+        let silences = Vec::from_iter(&silences);
+        let alerts = ["web", "a-DB7X", "db249x"].map(|host| Labels::from_pairs([("host", host)]));
+
+        let mut tried = [0; 3];
+        candidates(&silences, &alerts.iter().zip(0..), |_, _, alert: &usize| tried[*alert] += 1);
+        assert_eq!(tried, [0, 100, 50]);
+
+        let matched = matching(&silences, &alerts.iter().map(|labels| (labels, |_: &Silence| true)));
+        assert_eq!(Vec::from_iter((0..250).filter(|at| matched[*at])), [7, 249]);
     }
 
     #[test]

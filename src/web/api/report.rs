@@ -42,6 +42,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     let download = handles.decisions.limiter().download_permit().await;
     let mut history = MergedHistory::read(&handles.decisions, &query, Depth::Outcomes, now).await;
     history.add_stored_silences(handles.silences.all());
+    history.name_nodes(&(handles.cluster)().addresses());
     let idle_receivers = idle_receivers(&history, &handles.config.load_full().config, &query);
     let heartbeats_left_out = if has_heartbeats { 0 } else { history.leave_out_heartbeats() };
     let report = Report::of(&history, since, &options, &handles.silences.all(), handles.silences.kept_from(now));

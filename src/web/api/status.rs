@@ -151,6 +151,12 @@ impl ClusterStatus {
         addresses.chain(names.map(|name| name.host.clone())).collect()
     }
 
+    /// Returns the address of each known member by its name.
+    #[must_use]
+    pub fn addresses(&self) -> std::collections::BTreeMap<String, String> {
+        self.members.iter().map(|member| (member.name.clone(), member.address.clone())).collect()
+    }
+
     fn push(&self, out: &mut Vec<u8>) {
         out.push(b'{');
         if let Some(name) = &self.name {

@@ -28,6 +28,7 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
         has_heartbeats: wants_heartbeats(parameters)?,
         lines_max: LINES_MAX,
         is_shadow: handles.shadow.is_some(),
+        is_page: false,
     };
 
     let format = text("format").unwrap_or("json");
@@ -36,7 +37,8 @@ pub(super) async fn get(handles: &Handles, parameters: &Parameters<'_>) -> Resul
     }
 
     let download = handles.decisions.limiter().download_permit().await;
-    let timeline = Timeline::read(&handles.decisions, &handles.silences, &query, &options, now).await;
+    let addresses = (handles.cluster)().addresses();
+    let timeline = Timeline::read(&handles.decisions, &handles.silences, &addresses, &query, &options, now).await;
     if format == "json" {
         return Ok(serialized::answer_in(&timeline, |text| download.of(text)));
     }

@@ -283,9 +283,10 @@ impl Truth<'_> {
         let was_routed = self.moments(firing.clone()).any(|at| self.is_routed(to, at));
         let was_retried = was_routed && !self.errors(to, firing.start.saturating_sub(RETRIES)..firing.end).is_empty();
 
-        let timers = format!("group_wait ({} s) in a new group", self.route(firing.end).group_wait / SECOND);
-        let only_timers = self.flushes(firing).is_empty() && self.is_routed(to, firing.end) && reason.contains(&timers);
-        let is_routed_later = self.moments(firing.end..self.end).any(|at| self.is_routed(to, at));
+        let wait = format!("within group_wait ({} s)", self.route(firing.end).group_wait / SECOND);
+        let names_timer = reason.contains(&wait) || reason.contains("within group_interval");
+        let only_timers = self.flushes(firing).is_empty() && self.is_routed(to, firing.end) && names_timer;
+        let has_no_integration = |at: Ms| self.route(at).receiver == to.0 && self.file(at).receivers[to.0].is_empty();
 
         let earlier = self.deliveries.iter().rev().filter(|one| to.got(one) && one.sent < firing.start);
         let still_had_it = earlier.filter_map(|one| self.fires_in(one)).take(1).eq([true]);
@@ -295,13 +296,10 @@ impl Truth<'_> {
             ("inhibited by", at_a_flush(&|at| self.is_inhibited(at))),
             ("muted by", at_a_flush(&|at| self.route(at).is_muted(at.cast_signed()))),
             ("delivery failed", was_routed && errors.iter().any(|error| reason.ends_with(*error))),
-            ("before the receiver accepted", was_retried),
-            ("back-off", was_retried),
-            ("left to another node", was_retried && self.life.nodes() > 1),
-            ("had not got through", was_retried),
+            ("did not get through", was_retried),
             ("before its group was flushed", only_timers),
-            ("first flush on record", flushes.is_empty() && is_routed_later),
-            ("still had it", still_had_it && !flushes.is_empty()),
+            ("has no integration", self.moments(firing.clone()).any(has_no_integration)),
+            ("still had it", still_had_it),
         ];
         kinds.into_iter().find(|(words, _)| reason.contains(*words))
     }

@@ -1,4 +1,4 @@
-//! Each firing has an outcome: the timeline's summary, Report and the shift's text say who was told, or why nobody was.
+//! Each firing has an outcome: the timeline's summary, Report and the shift's text say what each receiver got, and why not.
 
 use chrono::TimeDelta;
 use serde_json::{Value, json};
@@ -9,6 +9,11 @@ on_one_node_and_three!(
     each_untold_firing_is_named_with_its_cause,
     a_period_has_the_attempts_and_the_error_of_that_period,
     an_end_that_ends_nothing_is_no_firing,
+    a_chat_that_accepts_hides_no_lost_page_of_a_large_group,
+    a_request_that_hangs_is_the_cause_also_for_an_alert_behind_it,
+    a_flap_inside_an_open_incident_is_no_loss,
+    a_reload_is_an_event_and_moves_the_cause,
+    a_page_does_not_count_for_the_firing_that_follows_an_expiry_with_the_same_start,
 );
 
 const ROUTES: &str = "
@@ -57,11 +62,11 @@ fn each_untold_firing_is_named_with_its_cause(nodes: usize) {
     let untold = timeline["untold"].as_array().unwrap();
     let causes = Vec::from_iter(untold.iter().map(|it| json!([it["labels"]["alertname"], it["cause"], it["author"]])));
     let expected = json!([
+        ["Refused", "failing receiver", null],
         ["Blip", "ended before flush", null],
+        ["Noise", "no integration", null],
         ["Disk", "silence", "minh"],
         ["Night", "time interval", null],
-        ["Noise", "no integration", null],
-        ["Refused", "failing receiver", null],
         ["Slow", "inhibition", null],
     ]);
     assert_eq!(json!(causes), expected, "{timeline:#}");
@@ -75,8 +80,131 @@ fn each_untold_firing_is_named_with_its_cause(nodes: usize) {
     assert_eq!((&report["untold"], &report["idleReceivers"]), (&timeline["untold"], &json!(["broken", "spare"])));
     for uri in ["/timeline", "/report", "/report?format=shift"] {
         let page = site.page(0, uri);
-        assert!(page.contains("Nobody was told of 6 firings") && page.contains("which has no integration"), "{page}");
+        assert!(
+            ["Not delivered (1)", "Held back (5)", "within group_wait (30s)"].iter().all(|it| page.contains(it)),
+            "{page}"
+        );
     }
+}
+
+fn causes(timeline: &Value) -> Value {
+    timeline["untold"].as_array().unwrap().iter().map(|it| json!([it["receiver"], it["cause"]])).collect()
+}
+
+fn crowd(numbers: std::ops::Range<usize>, end: u64) -> Value {
+    let alert = |n| json!({"labels": labels(&format!("Disk/{n}")), "startsAt": time(0), "endsAt": time(end)});
+    numbers.map(alert).collect()
+}
+
+fn a_chat_that_accepts_hides_no_lost_page_of_a_large_group(nodes: usize) {
+    let both = "routes: [{matchers: [alertname=Disk], receiver: broken, continue: true}, {matchers: [alertname=Disk]},";
+    let mut site = Site::new(nodes, &ROUTES.replace("routes: [", both));
+    site.fail("broken", Failure::Status401);
+    site.post_alerts(&crowd(0..270, 50));
+    site.post_alerts(&crowd(270..300, 1000));
+    site.until(130);
+    site.recover("broken");
+    site.until(220);
+
+    let timeline = ask(&mut site, "timeline", 0, 220);
+    assert_eq!(causes(&timeline), json!(vec![["broken", "failing receiver"]; 270]));
+    let line = timeline["untoldLines"][0].as_str().unwrap();
+    let said = r#"the delivery to broken (webhook) failed with "unexpected status code 401"; from 2027-03-20 12:00:30"#;
+    assert_eq!(line, format!("{said} to 12:00:50: 270 firings (270 Disk)"));
+
+    let page = site.page(0, "/timeline");
+    assert!(page.contains("and 220 more") && page.contains("Disk instance=0 <span"), "{page}");
+    assert!(site.page(0, "/why?outcome=failed").contains("270 alerts not delivered"));
+}
+
+fn a_request_that_hangs_is_the_cause_also_for_an_alert_behind_it(nodes: usize) {
+    let mut site = Site::new(nodes, &PLAIN.replace("group_interval: 1m", "group_interval: 2s"));
+    site.fail("on-call", Failure::Hang);
+    site.fire("Disk/a");
+    site.until(31);
+    site.fire("Disk/b");
+    site.until(37);
+    site.resolve("Disk/b");
+    site.until(50);
+
+    assert_eq!(causes(&ask(&mut site, "timeline", 0, 50)), json!(vec![["on-call", "failing receiver"]; 2]));
+}
+
+fn a_page_does_not_count_for_the_firing_that_follows_an_expiry_with_the_same_start(nodes: usize) {
+    let mut site = Site::new(nodes, PLAIN);
+    site.post_alert("Disk/a", 0, 60);
+    site.until(400);
+    site.fail("on-call", Failure::Status401);
+    site.post_alert("Disk/a", 0, 1000);
+    site.until(500);
+
+    assert_eq!(causes(&ask(&mut site, "timeline", 0, 500)), json!([["on-call", "failing receiver"]]));
+}
+
+fn a_flap_inside_an_open_incident_is_no_loss(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    for second in [62, 68, 74] {
+        site.until(second);
+        site.resolve("Disk/a");
+        site.until(second + 3);
+        site.fire("Disk/a");
+    }
+
+    for second in [80, 200] {
+        site.until(second);
+        let timeline = ask(&mut site, "timeline", 0, second);
+        let name = &timeline["summary"][0];
+        assert_eq!((causes(&timeline), &name["firings"], &name["stillFiring"]), (json!([]), &json!(4), &json!(1)));
+    }
+}
+
+fn a_reload_is_an_event_and_moves_the_cause(nodes: usize) {
+    let mut site = Site::new(nodes, ROUTES);
+    site.fire("Disk/a");
+    site.until(10);
+    site.reload(&ROUTES.replace("alertname=Noise", "alertname=Disk"));
+    site.until(100);
+    assert_eq!(causes(&ask(&mut site, "timeline", 0, 100)), json!([["nobody", "no integration"]]));
+
+    site.stop_sending("Disk/a");
+    site.until(400);
+    let timeline = ask(&mut site, "timeline", 0, 400);
+    assert_eq!(causes(&timeline), json!([["nobody", "no integration"]]));
+    let reloads = Vec::from_iter(of_kind(&timeline, "reloaded").iter().map(|it| (second(&it["at"]), &it["count"])));
+    assert_eq!(reloads, [(10, &json!(nodes))]);
+    assert_eq!(
+        (&of_kind(&timeline, "resolved")[0]["expired"], second(&timeline["summary"][0]["lastEndedAt"])),
+        (&json!(true), 300)
+    );
+}
+
+#[test]
+fn the_shift_lists_a_critical_alert_that_paged_and_fires_under_a_silence() {
+    let mut site = Site::notified(1);
+    site.silence("OPS-1", 20 * HOUR);
+    site.until(200);
+
+    let shift = site.page(0, "/report?format=shift");
+    assert!(shift.contains("Firing under a silence:\n- Disk instance=a (critical), since "), "{shift}");
+}
+
+#[test]
+fn the_picture_has_the_events_of_the_most_severe_names_and_says_so() {
+    let mut site = Site::notified(1);
+    site.fail("on-call", Failure::Status401);
+    site.silence("OPS-1", HOUR);
+    let others = (0..16).map(|n| json!({"labels": {"alertname": format!("Low{n}"), "instance": "a"}}));
+    site.post_alerts(&others.collect());
+    site.until(200);
+
+    let page = site.page(0, "/timeline");
+    let rows = Vec::from_iter(page.split("class=\"track\"").skip(1).map(|row| row.split("</svg>").next().unwrap()));
+    let shapes = |row: &str| ["fired", "muted", "sent", "failed"].map(|class| row.contains(&format!("\"{class}\"")));
+    assert_eq!(
+        (rows.len(), shapes(rows[0]), shapes(rows[1])),
+        (15, [true, true, true, false], [true, false, false, true])
+    );
+    assert!(page.contains("the 15 most severe of 17 alert names") && page.contains("timeline?filter=alertname%3D"));
 }
 
 fn a_period_has_the_attempts_and_the_error_of_that_period(nodes: usize) {
@@ -136,11 +264,7 @@ fn one_silence_that_mutes_many_alerts_is_one_line_and_its_edit_says_what_changed
 #[test]
 fn what_the_record_lacks_is_not_called_untold() {
     let mut site = Site::new(1, PLAIN);
-    let alerts = |end| {
-        let alert = |n| json!({"labels": labels(&format!("Disk/{n}")), "startsAt": time(0), "endsAt": time(end)});
-        Value::from_iter((0..300).map(alert))
-    };
-    site.post_alerts(&alerts(60));
+    site.post_alerts(&crowd(0..300, 60));
     let before_the_record = (moment(0) - TimeDelta::hours(1), moment(0) - TimeDelta::minutes(5));
     site.post_alerts(
         &json!([{"labels": labels("Old/a"), "startsAt": before_the_record.0, "endsAt": before_the_record.1}]),
@@ -148,7 +272,7 @@ fn what_the_record_lacks_is_not_called_untold() {
     site.until(200);
 
     let page = site.page(0, "/timeline");
-    assert!(page.contains("Whether anybody was told of 44 firings is not known"), "{page}");
+    assert!(page.contains("Outcome not recorded (1)") && !page.contains("Held back"), "{page}");
     assert_eq!(site.ok(0, "GET", "/carillon/report?since=3h&until=2h", &Value::Null)["idleReceivers"], json!([]));
 }
 

@@ -6,12 +6,13 @@ use super::site::{Failure, PLAIN, Site};
 
 on_one_node_and_three!(
     an_edit_changes_nothing_that_is_said_of_an_earlier_firing,
-    a_null_route_is_named_only_while_it_is_known_to_have_applied,
-    a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones,
+    a_null_route_is_named_also_after_it_was_repaired,
+    a_short_firing_is_blamed_on_the_timer_that_ran_with_its_value_of_then,
     no_timer_is_blamed_for_a_receiver_that_hangs,
     an_end_that_was_only_logged_is_not_called_delivered,
     a_failure_counts_only_for_the_alerts_that_the_receiver_lacks,
     the_hand_over_names_a_receiver_until_it_delivers_again,
+    a_link_to_an_earlier_firing_tells_of_that_firing,
 );
 
 const GREEN: &str = "class=\"verdict\"";
@@ -53,7 +54,7 @@ fn an_edit_changes_nothing_that_is_said_of_an_earlier_firing(nodes: usize) {
     }
 }
 
-fn a_null_route_is_named_only_while_it_is_known_to_have_applied(nodes: usize) {
+fn a_null_route_is_named_also_after_it_was_repaired(nodes: usize) {
     let mut site = Site::new(nodes, &null_route());
     site.fire("Disk/a");
     site.until(35);
@@ -63,20 +64,20 @@ fn a_null_route_is_named_only_while_it_is_known_to_have_applied(nodes: usize) {
 
     site.reload(PLAIN);
     site.until(40);
-    assert_says(&why(&mut site, nodes, "a"), &["No notification"], &[GREEN, "group_wait", "group_interval"]);
+    assert_says(&why(&mut site, nodes, "a"), &["has no integration"], &[GREEN, "group_wait", "group_interval"]);
 }
 
-fn a_short_firing_is_not_blamed_on_one_timer_or_on_later_ones(nodes: usize) {
+fn a_short_firing_is_blamed_on_the_timer_that_ran_with_its_value_of_then(nodes: usize) {
     let mut site = Site::notified(nodes);
     site.fire("Disk/b");
     site.until(65);
     site.resolve("Disk/b");
     site.until(100);
-    assert_says(&why(&mut site, nodes, "b"), &["group_wait (30 s)", "group_interval (1 min)"], &[GREEN]);
+    assert_says(&why(&mut site, nodes, "b"), &["within group_interval (1 min)"], &[GREEN, "group_wait"]);
 
-    site.reload(&PLAIN.replace("30s", "40s"));
+    site.reload(&PLAIN.replace("1m", "2m"));
     site.until(105);
-    assert_says(&why(&mut site, nodes, "b"), &["had ended by the first flush on record"], &[GREEN, "group_wait"]);
+    assert_says(&why(&mut site, nodes, "b"), &["within group_interval (1 min)"], &[GREEN, "group_wait"]);
 }
 
 fn no_timer_is_blamed_for_a_receiver_that_hangs(nodes: usize) {
@@ -86,10 +87,26 @@ fn no_timer_is_blamed_for_a_receiver_that_hangs(nodes: usize) {
     site.until(33);
     site.resolve("Disk/a");
 
-    for second in [35, 100, 200] {
+    for second in [45, 100, 200] {
         site.until(second);
         assert_says(&why(&mut site, nodes, "a"), &["No notification"], &[GREEN, "group_wait", "first flush"]);
     }
+}
+
+fn a_link_to_an_earlier_firing_tells_of_that_firing(nodes: usize) {
+    let mut site = Site::notified(nodes);
+    site.resolve("Disk/a");
+    site.until(200);
+    site.fire("Disk/a");
+    site.until(205);
+    site.resolve("Disk/a");
+    site.until(300);
+
+    let timeline = site.page(0, "/timeline");
+    let (_, link) = timeline.split_once("notified</b>").unwrap().1.split_once("why/").unwrap();
+    let page = site.page(0, &format!("/why/{}", link.split('"').next().unwrap()));
+    assert_says(&page, &["The firing from", "was notified at", "within group_wait (30 s)"], &[]);
+    assert_says(&why(&mut site, nodes, "a"), &[], &["The firing from"]);
 }
 
 fn an_end_that_was_only_logged_is_not_called_delivered(nodes: usize) {

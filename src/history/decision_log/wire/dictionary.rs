@@ -108,7 +108,12 @@ impl Default for Written {
 impl Written {
     /// Returns empty caches, with room for what the records of `share` have.
     pub fn of(share: Share) -> Self {
-        let sets = Numbers::new(if share == Share::Silences { 1 } else { SETS });
+        let sets = Numbers::new(match share {
+            Share::Decisions | Share::Firings => SETS,
+            // Outcomes have only the labels of inhibiting alerts.
+            Share::Outcomes => NAMES,
+            Share::Silences => 1,
+        });
         let groups = Groups { slots: vec![None; if share == Share::Decisions { GROUPS } else { 1 }] };
         Written { sets, groups, names: Numbers::new(NAMES), recent: Vec::new() }
     }

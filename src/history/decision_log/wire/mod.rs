@@ -12,7 +12,7 @@ mod writing;
 
 use bytes::Bytes;
 
-use self::facts::{BreakMessage, FiringMessage, ReportedMessage};
+use self::facts::{BreakMessage, FiringMessage, OutcomeMessage, ReportedMessage};
 pub use self::{label_bytes::shortened, reading::Records, writing::Dictionary};
 use crate::base::clock::Time;
 
@@ -94,7 +94,7 @@ struct GroupMessage {
     labels: Vec<u8>,
 }
 
-/// The encoded form of a [`super::Decision`]. Times are in microseconds: `at` since 1970, and the others relative to `at`.
+/// The encoded form of a [`super::Record`]. Times are in microseconds: `at` since 1970, and the others relative to `at`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct DecisionMessage {
     #[prost(uint64, tag = "1")]
@@ -155,6 +155,12 @@ pub struct DecisionMessage {
     firing_record: Option<Box<FiringMessage>>,
     #[prost(message, optional, boxed, tag = "28")]
     interruption: Option<Box<BreakMessage>>,
+    #[prost(message, repeated, tag = "29")]
+    outcomes: Vec<OutcomeMessage>,
+    #[prost(bool, tag = "30")]
+    is_reload: bool,
+    #[prost(string, optional, tag = "31")]
+    address: Option<String>,
 }
 
 /// The value of [`DecisionMessage::outcome`] in a record that is no decision. It is no index in [`super::Outcome::ALL`].
@@ -164,8 +170,8 @@ const NO_DECISION: u32 = 100;
 struct AlertMessage {
     #[prost(fixed64, tag = "1")]
     fingerprint: u64,
-    /// A combination of the bits [`RESOLVED`], [`NOTIFIED`], [`CUT`], [`BRIEF`] and [`UNSENT`]. Readers ignore bits that
-    /// they do not know.
+    /// A combination of the bits [`RESOLVED`], [`NOTIFIED`], [`CUT`] and [`BRIEF`]. Readers ignore bits that they do not
+    /// know, such as the 16 of 0.11.0.
     #[prost(uint32, tag = "2")]
     flags: u32,
     /// Why the alert is muted, as a 1-based index into the decision's list of reasons, [`DecisionMessage::muted_by`].
@@ -184,7 +190,6 @@ const NOTIFIED: u32 = 2;
 const CUT: u32 = 4;
 /// The alert ended after its start, but within the same second. Whole seconds alone would show an end without a firing.
 const BRIEF: u32 = 8;
-const UNSENT: u32 = 16;
 
 /// The value of [`MutedMessage::stage`] for an alert that silences mute. The constants below stand for the other ways
 /// of muting.

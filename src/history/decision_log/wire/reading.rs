@@ -8,16 +8,14 @@ use prost::Message as _;
 use super::{
     AlertMessage, AttemptMessage, BRIEF, Block, BlockDecisions, CUT, DecisionMessage, GroupMessage, GroupNumber,
     INHIBITED, MUTE_INTERVALS, MutedMessage, NOTIFIED, OUTSIDE_ACTIVE_INTERVALS, RESOLVED, RepeatMessage,
-    ReportedMessage, SILENCES, UNSENT, label_bytes::Pairs, micros, time,
+    ReportedMessage, SILENCES, label_bytes::Pairs, micros, time,
 };
 use crate::{
     alert::{Fingerprint, FingerprintMap, Interner, Labels, sort_pairs, value_in},
     base::clock::Time,
     history::decision_log::{
-        model::{
-            Alert, Attempt, Break, Claim, Decision, Fact, Group, Logged, Muted, Outcome, Phase, Slot, Status, Totals,
-            Why,
-        },
+        model::{Alert, Attempt, Claim, Decision, Group, Logged, Muted, Outcome, Phase, Slot, Status, Totals, Why},
+        record::{Break, Fact, Record, SilenceRecord, Stamp},
         repeats::Repeat,
     },
     state::alert_store::FiringNote,
@@ -153,25 +151,48 @@ impl Records {
         (self.shared(&receiver), Arc::new(Group { key: key.into(), labels, route: self.shared(&route) }))
     }
 
-    /// Decodes `message` as a decision of `node`. Returns `None` if this version does not know its outcome or reason.
+    /// Decodes `message` as a record of `node`. Returns `None` if this release does not know its kind.
     #[must_use]
-    pub fn decision(&self, node: &Arc<str>, message: &DecisionMessage) -> Option<Decision> {
+    pub fn record(&self, node: &Arc<str>, message: &DecisionMessage) -> Option<Record> {
+        if message.outcome().is_some() && !message.is_of_silence() {
+            return Some(Record::Decision(Box::new(self.decision(node, message)?)));
+        }
+        Some(Record::Fact(Stamp { node: Arc::clone(node), id: message.id, at: message.at() }, self.fact(message)?))
+    }
+
+    fn fact(&self, message: &DecisionMessage) -> Option<Fact> {
         if let Some(firing) = &message.firing_record {
             let labels = self.labels(Fingerprint(firing.fingerprint)).unwrap_or_default();
-            let fact =
-                firing.read(message.at, labels, firing.receivers.iter().map(|name| self.shared(name)).collect())?;
-            return Some(Decision::of_fact(fact, node, message.id, message.at()));
+            let receivers = firing.receivers.iter().map(|name| self.shared(name)).collect();
+            return Some(Fact::Firing(firing.read(message.at, labels)?, receivers));
         }
-        if let Some(it) = message.interruption() {
-            let order = message.order.iter().map(|name| self.shared(name)).collect();
-            return Some(Decision { order, ..Decision::of_fact(Fact::Break(it), node, message.id, message.at()) });
+        if !message.outcomes.is_empty() {
+            let mutes = self.mutes(message);
+            let all = message.outcomes.iter().filter_map(|it| it.read(message.at, &mutes, |text| self.shared(text)));
+            return Some(Fact::Outcomes(all.collect()));
         }
+        if let Some(version) = message.silence.as_deref() {
+            let count = message.repeated.saturating_add(1);
+            return Some(Fact::Silence(SilenceRecord { version: version.into(), count, last: message.last() }));
+        }
+        if message.is_departure() {
+            let address = message.address.as_deref().map(Arc::from);
+            return Some(Fact::Departure { peer: self.shared(message.order.first()?), address });
+        }
+        message.interruption().map(Fact::Break).or(message.is_reload.then_some(Fact::Reload))
+    }
 
+    fn mutes(&self, message: &DecisionMessage) -> Vec<Option<Arc<Muted>>> {
+        message.muted_by.iter().map(|muted| self.muted(muted).map(Arc::new)).collect()
+    }
+
+    /// Decodes `message` as a decision of `node`. Returns `None` if this release does not know its outcome or reason.
+    #[must_use]
+    pub fn decision(&self, node: &Arc<str>, message: &DecisionMessage) -> Option<Decision> {
         let at = message.at;
         let since = |offset: i64| time(at.saturating_add(offset));
 
-        let muted: Vec<Option<Arc<Muted>>> =
-            message.muted_by.iter().map(|muted| self.muted(muted).map(Arc::new)).collect();
+        let muted = self.mutes(message);
         let alert = |alert: &AlertMessage| Alert {
             fingerprint: Fingerprint(alert.fingerprint),
             labels: self.labels(Fingerprint(alert.fingerprint)),
@@ -192,7 +213,7 @@ impl Records {
             at: time(at),
             last: since(message.last),
             count: message.repeated.saturating_add(1),
-            outcome: if message.is_of_silence() { Outcome::NotDue } else { message.outcome()? },
+            outcome: message.outcome()?,
             why: Why::ALL.get(message.why as usize).copied()?,
             receiver,
             integration: (!message.kind.is_empty()).then(slot),
@@ -201,7 +222,6 @@ impl Records {
             until: message.until.map(since),
             alerts: message.alerts.iter().map(alert).collect(),
             cut: message.flagged(CUT).collect(),
-            unsent: message.flagged(UNSENT).collect(),
             totals: message.totals(),
             silence_ended: message.silence_ended.as_deref().map(Arc::from),
             claim: message
@@ -212,8 +232,6 @@ impl Records {
             order: message.order.iter().map(|name| self.shared(name)).collect(),
             attempt: message.attempt.as_ref().map(|attempt| attempt.read(at)),
             log: message.notifications.map(|notifications| Logged { notifications, at: since(message.logged) }),
-            silence: message.silence.as_deref().map(Box::from),
-            fact: None,
             repeated_after: message.repeated_after.clone(),
             reported: message.reported.iter().map(ReportedMessage::read).collect(),
         })
@@ -261,7 +279,8 @@ impl DecisionMessage {
 
     pub fn alerts(&self) -> impl Iterator<Item = Fingerprint> + '_ {
         let of_firing = self.firing_record.as_ref().map(|firing| firing.fingerprint);
-        self.alerts.iter().map(|alert| alert.fingerprint).chain(of_firing).map(Fingerprint)
+        let of_outcomes = self.outcomes.iter().flat_map(|outcome| &outcome.alerts).copied();
+        self.alerts.iter().map(|alert| alert.fingerprint).chain(of_firing).chain(of_outcomes).map(Fingerprint)
     }
 
     #[must_use]
@@ -269,9 +288,16 @@ impl DecisionMessage {
         self.interruption.as_ref()?.read()
     }
 
-    /// Returns the alert's receivers if this is the record of a firing.
-    pub fn receivers_of_firing(&self) -> Option<impl Iterator<Item = &str>> {
-        Some(self.firing_record.as_ref()?.receivers.iter().map(String::as_str))
+    pub fn is_of_firing(&self) -> bool {
+        self.firing_record.is_some()
+    }
+
+    pub fn is_departure(&self) -> bool {
+        self.interruption.as_ref().is_some_and(|it| it.is_departure())
+    }
+
+    pub fn is_reload(&self) -> bool {
+        self.is_reload
     }
 
     #[must_use]
@@ -311,10 +337,7 @@ impl DecisionMessage {
 
     /// Returns the note without its labels if this is the record of a firing.
     pub fn firing_note(&self) -> Option<FiringNote> {
-        match self.firing_record.as_ref()?.read(self.at, Labels::default(), Arc::default())? {
-            Fact::Firing(note, _) => Some(note),
-            Fact::Break(_) => None,
-        }
+        self.firing_record.as_ref()?.read(self.at, Labels::default())
     }
 
     /// Whether the group had more alerts than the decision lists.

@@ -8,15 +8,16 @@ use prost::{Message as _, encoding};
 use super::{
     AlertMessage, AttemptMessage, BRIEF, BreakMessage, CUT, DECISIONS, DecisionMessage, GROUPS, GroupMessage,
     INHIBITED, LABELS, LabelsMessage, MUTE_INTERVALS, MutedMessage, NAMES, NO_DECISION, NODE, NOTIFIED, NamesMessage,
-    OUTSIDE_ACTIVE_INTERVALS, REPEATS, RESOLVED, RepeatMessage, ReportedMessage, SILENCES, UNSENT, dictionary::Written,
-    index_of, label_bytes, micros,
+    OUTSIDE_ACTIVE_INTERVALS, OutcomeMessage, REPEATS, RESOLVED, RepeatMessage, ReportedMessage, SILENCES,
+    dictionary::Written, index_of, label_bytes, micros,
 };
 use crate::{
     alert::{Fingerprint, Labels},
     base::{clock::Time, text::cut_bytes},
     history::decision_log::{
         files::Share,
-        model::{Attempt, Decision, Fact, Muted, Outcome, Phase, Routed, Status, Why},
+        model::{Attempt, Decision, Muted, Outcome, Phase, Status, Why},
+        record::{Fact, Record},
         repeats::Repeat,
     },
     state::alert_store::FiringNote,
@@ -82,15 +83,44 @@ impl Dictionary {
         encoding::message::encode(REPEATS, &repeat, out);
     }
 
+    pub fn write_record(&mut self, out: &mut Vec<u8>, record: &Record) {
+        match record {
+            Record::Decision(decision) => self.write_decision(out, decision),
+            Record::Fact(stamp, fact) => self.write_fact(out, stamp.id, stamp.at, fact),
+        }
+    }
+
+    pub fn write_fact(&mut self, out: &mut Vec<u8>, id: u64, at: Time, fact: &Fact) {
+        let mut message = DecisionMessage { id, at: micros(at), outcome: NO_DECISION, ..DecisionMessage::default() };
+        match fact {
+            Fact::Firing(note, receivers) => return self.write_firing(out, id, at, note, receivers),
+            Fact::Silence(silence) => {
+                message.silence = Some(silence.version.to_vec());
+                message.repeated = silence.count.saturating_sub(1);
+                message.last = micros(silence.last).saturating_sub(micros(at));
+            }
+            Fact::Outcomes(all) => {
+                for shared in all {
+                    let outcome = OutcomeMessage::of(shared, at, |by| self.write_muted(out, &mut message.muted_by, by));
+                    message.outcomes.push(outcome);
+                }
+            }
+            Fact::Break(it) => message.interruption = Some(Box::new(BreakMessage::of(it))),
+            Fact::Departure { peer, address } => {
+                message.interruption = Some(Box::new(BreakMessage::departure(at)));
+                message.order.push(peer.to_string());
+                message.address = address.as_deref().map(str::to_owned);
+            }
+            Fact::Reload => message.is_reload = true,
+        }
+        append(&message, &mut self.scratch, out);
+    }
+
     /// Appends `decision` to `out`, together with any of its label sets and its group that were not written before.
     pub fn write_decision(&mut self, out: &mut Vec<u8>, decision: &Decision) {
-        if let Some(Fact::Firing(note, routed)) = decision.fact.as_deref() {
-            return self.write_firing(out, decision.id, decision.at, note, routed);
-        }
-
         let mut message = mem::take(&mut self.message);
         message.fill(decision);
-        message.group = if message.outcome == NO_DECISION { 0 } else { self.write_group(out, decision) };
+        message.group = self.write_group(out, decision);
 
         let mut before: Option<(&Arc<Muted>, u32)> = None;
         for alert in &decision.alerts {
@@ -108,13 +138,12 @@ impl Dictionary {
             let resolved = if alert.status == Status::Resolved { RESOLVED } else { 0 };
             let notified = if alert.notified { NOTIFIED } else { 0 };
             let cut = if decision.cut.contains(&alert.fingerprint) { CUT } else { 0 };
-            let unsent = if decision.unsent.contains(&alert.fingerprint) { UNSENT } else { 0 };
             let is_brief = |(start, end): (Time, Time)| start < end && start.timestamp() == end.timestamp();
             let brief = if alert.starts_at.zip(alert.ends_at).is_some_and(is_brief) { BRIEF } else { 0 };
             let seconds_ago = |at: Time| decision.at.timestamp() - at.timestamp();
             message.alerts.push(AlertMessage {
                 fingerprint: alert.fingerprint.0,
-                flags: resolved | notified | cut | brief | unsent,
+                flags: resolved | notified | cut | brief,
                 muted_by,
                 started: alert.starts_at.map(seconds_ago),
                 ended: alert.ends_at.map(seconds_ago),
@@ -126,13 +155,13 @@ impl Dictionary {
     }
 
     /// Appends the record of a firing to `out`, together with its labels unless they were written before.
-    pub fn write_firing(&mut self, out: &mut Vec<u8>, id: u64, at: Time, note: &FiringNote, routed: &Routed) {
+    pub fn write_firing(&mut self, out: &mut Vec<u8>, id: u64, at: Time, note: &FiringNote, receivers: &[Arc<str>]) {
         self.write_labels(out, note.fingerprint, Some(&note.labels));
 
         self.firing.id = id;
         self.firing.at = micros(at);
         self.firing.outcome = NO_DECISION;
-        self.firing.firing_record.get_or_insert_default().fill(note, routed, at);
+        self.firing.firing_record.get_or_insert_default().fill(note, receivers, at);
         append(&self.firing, &mut self.scratch, out);
     }
 
@@ -216,13 +245,7 @@ impl DecisionMessage {
         self.at = at;
         self.last = since(decision.last);
         self.repeated = decision.count.saturating_sub(1);
-        self.silence = decision.silence.as_deref().map(<[u8]>::to_vec);
-        self.interruption = match decision.fact.as_deref() {
-            Some(Fact::Break(it)) => Some(Box::new(BreakMessage::of(it))),
-            _ => None,
-        };
-        let is_decision = self.silence.is_none() && self.interruption.is_none();
-        self.outcome = if is_decision { index_of(&Outcome::ALL, &decision.outcome) } else { NO_DECISION };
+        self.outcome = index_of(&Outcome::ALL, &decision.outcome);
         self.repeated_after.clone_from(&decision.repeated_after);
         self.reported = decision.reported.iter().map(ReportedMessage::of).collect();
         self.why = index_of(&Why::ALL, &decision.why);

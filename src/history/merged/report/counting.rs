@@ -37,8 +37,8 @@ pub(super) struct Counter<'a> {
     options: &'a ReportOptions,
     /// The notifications and failures to count, by receiver and integration.
     events: BTreeMap<&'a str, BTreeMap<&'a Slot, Vec<Event<'a>>>>,
-    /// The silences with which users acknowledged alerts (their comment starts with `ACK!`), sorted by start time.
-    acknowledgements: Vec<&'a Silence>,
+    /// The silences with which users acknowledged alerts (their comment starts with `ACK!`), by alert, oldest first.
+    acknowledgements: FingerprintMap<Vec<&'a Silence>>,
 }
 
 #[derive(Clone, Copy)]
@@ -126,10 +126,7 @@ impl<'a> Counter<'a> {
             events.entry(&*target.receiver).or_default().entry(&target.integration).or_default().push(event);
         }
 
-        let mut acknowledgements: Vec<&Silence> =
-            silences.iter().map(Arc::as_ref).filter(|each| each.acknowledgement().is_some()).collect();
-        acknowledgements.sort_by_key(|each| each.starts_at);
-
+        let acknowledgements = history.acknowledgements(silences.iter().map(Arc::as_ref));
         Counter { history, options, events, acknowledgements }
     }
 
@@ -256,10 +253,10 @@ impl<'a> Counter<'a> {
             let Some(firing) = timeline.firing_at(start) else { continue };
             row.short_firings += usize::from(firing.end.is_some_and(|end| end - start <= SHORT));
 
-            let earlier = self.acknowledgements.partition_point(|each| each.starts_at < notified_at);
+            let all = self.acknowledgements.get(&alert).map(Vec::as_slice).unwrap_or_default();
             let end = firing.until(self.history.until).min(self.history.until);
-            let mut during = self.acknowledgements[earlier..].iter().take_while(|each| each.starts_at <= end);
-            if let Some(first) = during.find(|each| each.matches(&timeline.labels)) {
+            let first = all.get(all.partition_point(|each| each.starts_at < notified_at));
+            if let Some(first) = first.filter(|first| first.starts_at <= end) {
                 waits.push((first.starts_at - notified_at).num_seconds());
             }
         }

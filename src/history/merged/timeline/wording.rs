@@ -1,37 +1,34 @@
 //! Puts the events of one line of a timeline into words.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
-use super::{Kind, Line, Listed, MutedBy, SilenceStep, silence_wording};
+use super::{Kind, Line, Listed, MutedBy, SilenceStep, TimelineOptions, silence_wording};
 use crate::{
     alert::{Fingerprint, Labels},
-    base::{text::cut, time_zones::Tz},
-    go::text::{format_prometheus_duration, quote},
+    base::time_zones::Tz,
+    go::text::format_prometheus_duration,
     history::{
         decision_log::Muted,
         merged::{
             Attempts, Event, MergedHistory, Notified, Step, What,
-            words::{NAMED_MAX, Words, alertname, destination, short_id, some_of, time, word},
+            words::{Words, alertname, error, short_id, some_of, time, word},
         },
     },
 };
 
-/// The maximum number of alerts whose labels a line has.
+/// The maximum number of alerts that a line lists, in JSON and on the page.
 const LISTED_MAX: usize = 10;
-const ERROR_CHARS_MAX: usize = 200;
+const OPENED_MAX: usize = 50;
 
 pub struct Wording<'h> {
     words: Words<'h>,
     zone: Tz,
+    is_page: bool,
 }
 
 impl<'h> Wording<'h> {
-    pub fn new(history: &'h MergedHistory, zone: Tz) -> Self {
-        Wording { words: Words::of(history), zone }
+    pub fn new(history: &'h MergedHistory, options: &TimelineOptions) -> Self {
+        Wording { words: Words::of(history), zone: options.zone, is_page: options.is_page }
     }
 
     /// Returns what makes events of one kind alike: their topic and, for messages, the names of the alerts, which of
@@ -44,7 +41,8 @@ impl<'h> Wording<'h> {
 
         match &event.what {
             What::Notified(sent) => format!("{topic} {:?} {:?}", names(&sent.firing), names(&sent.resolved)),
-            What::Failed(_, attempts) => format!("{topic} {:?} {}", names(&attempts.alerts), attempts.error),
+            What::Failed(_, it) => format!("{topic} {:?} {:?} {}", names(&it.alerts), names(&it.resolved), it.error),
+            What::Resolved(_, firing) if firing.has_expired => topic + " expired",
             What::Fallback(_) | What::NeverDelivered(_) => format!("{topic} {:?}", names(&event.alerts())),
             What::Muted(_, mute) => format!("{} {topic}", mute.receiver),
             _ => topic,
@@ -58,10 +56,11 @@ impl<'h> Wording<'h> {
                 self.labels(*alert).map(alertname).unwrap_or_default()
             }
             What::Notified(_) | What::Fallback(_) | What::Failed(..) | What::NeverDelivered(_) => {
-                event.target().map(destination).unwrap_or_default()
+                event.target().map(|to| self.words.destination(&to.receiver, &to.integration)).unwrap_or_default()
             }
             What::Muted(_, mute) => self.words.muted_by(&mute.by, event.at),
             What::Silence(step) => silence_wording::topic(step),
+            What::Reloaded(_) => String::new(),
         }
     }
 
@@ -70,10 +69,16 @@ impl<'h> Wording<'h> {
         let first = events.first()?;
         let kind = Kind::of(first);
         let alerts = self.sorted(events.iter().flat_map(|event| event.alerts()));
-        let listed = alerts.iter().take(LISTED_MAX);
+        let listed =
+            alerts.iter().take(if self.is_page { OPENED_MAX } else { LISTED_MAX }).map(|(labels, id)| Listed {
+                fingerprint: id.to_string(),
+                labels: Labels::clone(labels),
+                name: if self.is_page && alerts.len() > 1 { self.words.name(labels) } else { String::new() },
+            });
 
         let mut text = self.text(first, events, &self.alerts(&alerts));
-        let [began, latest] = [first.at, events.iter().map(|event| event.at).max()?].map(|at| self.zone.wall_clock(at));
+        let until = events.iter().map(|event| if kind == Kind::Muted { event.last } else { event.at }).max()?;
+        let [began, latest] = [first.at, until.min(self.words.history.until)].map(|at| self.zone.wall_clock(at));
         if latest.and_utc().timestamp() > began.and_utc().timestamp() {
             let format = if latest.date() == began.date() { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" };
             text += &format!("; up to {}", latest.format(format));
@@ -83,16 +88,16 @@ impl<'h> Wording<'h> {
         let node = |event: &Event<'_>| match event.what {
             What::Notified(sent) => Some(sent.node.to_string()),
             What::Fallback(fallback) => Some(fallback.node.to_string()),
+            What::Reloaded(node) => Some(node.to_owned()),
             _ => None,
         };
         Some(Line {
             at: first.at,
             kind,
             count: events.len(),
+            expired: events.iter().all(|event| has_expired(event)),
             text,
-            alerts: listed
-                .map(|(labels, id)| Listed { fingerprint: id.to_string(), labels: Labels::clone(labels) })
-                .collect(),
+            alerts: listed.collect(),
             alert_count: alerts.len(),
             receiver: common(events, |event| event.receiver().map(str::to_owned)),
             integration: common(events, |event| Some(event.target()?.integration.to_string())),
@@ -123,21 +128,30 @@ impl<'h> Wording<'h> {
             }
             What::Resolved(_, firing) if count == 1 => {
                 let length = (first.at - firing.start).num_seconds().max(0).unsigned_abs();
-                format!("{alerts}, after {}", format_prometheus_duration(std::time::Duration::from_secs(length)))
+                let length = format_prometheus_duration(std::time::Duration::from_secs(length));
+                format!("{alerts}, after {length}{}", if firing.has_expired { "; its endsAt passed" } else { "" })
             }
-            What::AlreadyFiring(..) | What::Fired(..) | What::Resolved(..) => alerts.to_owned(),
+            What::Resolved(..) => match events.iter().filter(|event| has_expired(event)).count() {
+                0 => alerts.to_owned(),
+                expired if expired == count => format!("{alerts}; their endsAt passed"),
+                expired => format!("{alerts}; {expired} of these ends are expiries"),
+            },
+            What::AlreadyFiring(..) | What::Fired(..) => alerts.to_owned(),
             What::Notified(sent) if count == 1 => format!("{}: {}", topic(), self.notification(sent)),
             What::Fallback(_) if count == 1 => format!("{}: as the fallback for {alerts}", topic()),
             What::Notified(_) | What::Fallback(_) => {
                 format!("{count} notifications to {}: {}", topic(), self.contents(events).join("; "))
             }
-            What::Failed(_, part) if count == 1 && part.count > 1 => {
-                let last = time(self.zone, part.last);
-                format!("{}: {alerts}; {} attempts up to {last}: {}", topic(), part.count, error(&part.error))
-            }
-            What::Failed(_, part) if count == 1 => format!("{}: {alerts}; {}", topic(), error(&part.error)),
             What::Failed(_, part) => {
-                format!("{count} notifications to {}: {alerts}; the first with {}", topic(), error(&part.error))
+                let (contents, error) = (self.contents(events).join("; "), error(&part.error));
+                match (count, part.count) {
+                    (1, 1) => format!("{}: {contents}; {error}", topic()),
+                    (1, attempts) => {
+                        let last = time(self.zone, part.last);
+                        format!("{}: {contents}; {attempts} attempts up to {last}: {error}", topic())
+                    }
+                    _ => format!("{count} notifications to {}: {contents}; the first with {error}", topic()),
+                }
             }
             What::NeverDelivered(_) => format!("{}: {alerts}; it ended before the receiver accepted it", topic()),
             What::Muted(..) => {
@@ -146,18 +160,29 @@ impl<'h> Wording<'h> {
             }
             What::Silence(step) if count == 1 => silence_wording::line(step, first.last, self.zone),
             What::Silence(_) => format!("{count} changes: {}", topic()),
+            What::Reloaded(_) => {
+                let nodes = events.iter().filter_map(|event| match event.what {
+                    What::Reloaded(node) => Some(node.escape_debug().to_string()),
+                    _ => None,
+                });
+                format!("the configuration, on {}", some_of(nodes, ", "))
+            }
         }
     }
 
     /// Names the firing and the resolved alerts of the messages in `events`, and those that a fallback was told of.
     fn contents(&self, events: &[&Event<'_>]) -> Vec<String> {
-        let (mut firing, mut resolved, mut reported) = (Vec::new(), Vec::new(), Vec::new());
+        let [mut firing, mut resolved, mut reported] = [(); 3].map(|()| Vec::<Fingerprint>::new());
         for event in events {
             match event.what {
                 What::Notified(sent) => {
                     firing.extend(sent.firing.iter().filter(|alert| !sent.has_cut(**alert)));
                     resolved.extend(sent.resolved.iter().filter(|alert| !sent.has_cut(**alert)));
                     reported.extend(self.reported_in(sent));
+                }
+                What::Failed(_, part) => {
+                    firing.extend(part.alerts.iter().filter(|alert| part.resolved.binary_search(alert).is_err()));
+                    resolved.extend(&part.resolved);
                 }
                 _ => reported.extend(event.alerts()),
             }
@@ -194,28 +219,21 @@ impl<'h> Wording<'h> {
 
     /// Returns each of `alerts` once, in the order of their labels.
     fn sorted(&self, alerts: impl Iterator<Item = Fingerprint>) -> Vec<(&'h Labels, Fingerprint)> {
-        let distinct: BTreeSet<Fingerprint> = alerts.collect();
+        let mut distinct = Vec::from_iter(alerts);
+        distinct.sort_unstable();
+        distinct.dedup();
         let mut all = Vec::from_iter(distinct.into_iter().filter_map(|alert| Some((self.labels(alert)?, alert))));
         all.sort_unstable();
         all
     }
 
-    /// Names a few `alerts`, and counts many by their `alertname`.
     fn alerts(&self, alerts: &[(&Labels, Fingerprint)]) -> String {
-        if alerts.len() <= NAMED_MAX {
-            return Vec::from_iter(alerts.iter().map(|(labels, _)| self.words.name(labels))).join(", ");
-        }
-
-        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
-        for (labels, _) in alerts {
-            *counts.entry(alertname(labels)).or_default() += 1;
-        }
-        let mut counts = Vec::from_iter(counts);
-        counts.sort_by_key(|(_, count)| Reverse(*count));
-
-        let names = counts.iter().map(|(name, count)| format!("{count} {name}"));
-        format!("{} alerts ({})", alerts.len(), some_of(names, ", "))
+        self.words.counted(&Vec::from_iter(alerts.iter().map(|(labels, _)| *labels)), "alerts")
     }
+}
+
+fn has_expired(event: &Event<'_>) -> bool {
+    matches!(event.what, What::Resolved(_, firing) if firing.has_expired)
 }
 
 fn attempts<'h>(event: &Event<'h>) -> Option<&'h Attempts> {
@@ -253,8 +271,4 @@ fn silence_step(step: &Step<'_>) -> SilenceStep {
 fn common<T: PartialEq>(events: &[&Event<'_>], of: impl Fn(&Event<'_>) -> Option<T>) -> Option<T> {
     let first = of(events.first()?)?;
     events.iter().all(|event| of(event).as_ref() == Some(&first)).then_some(first)
-}
-
-fn error(text: &str) -> String {
-    quote(&cut(text.trim(), ERROR_CHARS_MAX))
 }

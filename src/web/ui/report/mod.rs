@@ -2,8 +2,10 @@
 //! The Timeline page shares its tab, its filter and its period.
 
 mod chart;
+mod picture;
 mod shift;
 pub(super) mod timeline;
+mod untold;
 
 use std::{cmp::Reverse, collections::HashMap};
 
@@ -67,6 +69,7 @@ struct ReportPage<'r> {
     figures: Vec<(String, String, Option<String>)>,
     /// URL and text of the link that toggles whether the report includes heartbeats, the alerts that always fire.
     heartbeats: Option<(String, String)>,
+    untold: Html,
     chart: Chart,
     shadow: Option<&'r Comparison>,
     report_options: &'r ReportOptions,
@@ -203,6 +206,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         period: format!("{} to {}", report_options.time(report.from), report_options.time(report.until)),
         figures: figures(&report, before.as_ref(), &report_options),
         heartbeats,
+        untold: untold::cards(cx, &search, &report.untold, UNTOLD_MAX),
         shadow: shadow.as_ref(),
         receivers: Part::of(&report.receivers, &paging("who", "integrations"), |row| {
             row.undelivered > 0 || row.never_delivered > 0 || row.failed_attempts > 0
@@ -226,9 +230,8 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
 
 /// Renders the switch between Report and Timeline, which keeps the filter and the period.
 fn views(search: &Search<'_>) -> Html {
-    let span = search.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
     let link = |path: &str, text: &str| {
-        let href = search.without(path, &["since"]).with("since", span).build();
+        let href = search.elsewhere(path, &[]).build();
         let current = (path == search.path).then(|| html!(" aria-current=\"true\""));
         html!("<a href=\"{}\"{}>{}</a>", href, current, text)
     };

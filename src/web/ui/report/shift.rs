@@ -72,8 +72,8 @@ pub fn text(
     let failures = failures.iter().filter(|failure| failure.at >= report.from);
     failing_receivers(&mut out, cx.snapshot, filter, failures, options);
     never_delivered(&mut out, report);
-    if report.untold.untold_count > 0 {
-        section(&mut out, &report.untold.title(), report.untold.lines(ALERT_LINES_MAX), usize::MAX);
+    for untold in &report.untold.untold_sections {
+        section(&mut out, &untold.heading(), untold.texts(ALERT_LINES_MAX), usize::MAX);
     }
     firing_alerts(&mut out, cx.snapshot, &alerts, options);
     coming_silences(&mut out, cx, filter, &alerts, options, silences);
@@ -149,12 +149,16 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
     let mut open = BTreeMap::new();
     let mut taken = BTreeMap::new();
     let mut muted = BTreeMap::new();
+    let mut silenced = BTreeMap::new();
     for &alert in alerts {
         let kind = (&alert.severity, alert.name(), alert.labels().get(EXPECTED_LABEL));
         match snapshot.acknowledgement(alert) {
             Some(silence) => taken.entry((kind, &silence.created_by)).or_insert((alert, silence, 0)).2 += 1,
             None if alert.state() == AlertState::Active => open.entry(kind).or_insert((alert, 0)).1 += 1,
             None if alert.state() == AlertState::Muted => muted.entry(kind).or_insert((alert, 0)).1 += 1,
+            None if alert.state() == AlertState::Silenced && alert.severity.level().is_serious() => {
+                silenced.entry(kind).or_insert((alert, 0)).1 += 1;
+            }
             None => {}
         }
     }
@@ -174,6 +178,16 @@ fn firing_alerts(out: &mut String, snapshot: &Snapshot, alerts: &[&ShownAlert], 
     section(out, "Firing, and nobody is on it", open.into_values().map(line).collect(), open_max);
     if !muted.is_empty() {
         section(out, "Muted by time", muted.into_values().map(line).collect(), ALERT_LINES_MAX);
+    }
+    if !silenced.is_empty() {
+        let line = |(alert, n): (&ShownAlert, usize)| {
+            let silences = alert.silenced_by.iter().filter_map(|id| snapshot.silences.get(id));
+            let last = silences.max_by_key(|silence| silence.ends_at);
+            let by =
+                last.map(|it| format!("; silenced by {} until {}", cut(&it.created_by, 40), options.time(it.ends_at)));
+            line((alert, n)) + &by.unwrap_or_default()
+        };
+        section(out, "Firing under a silence", silenced.into_values().map(line).collect(), ALERT_LINES_MAX);
     }
 
     let taken = taken.into_values().map(|(alert, silence, n)| {

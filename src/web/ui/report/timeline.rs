@@ -4,11 +4,15 @@ use askama::Template;
 use chrono::TimeDelta;
 use http::StatusCode;
 
-use super::{heartbeats_link, selection, views};
+use super::{
+    heartbeats_link, picture, selection,
+    untold::{self, Counted, whole_words},
+    views,
+};
 use crate::{
     history::merged::{
         MergedHistory,
-        timeline::{Kind, Line, Timeline, TimelineOptions},
+        timeline::{Kind, Line, Timeline, TimelineOptions, UNTOLD_MAX},
     },
     state::silence::Silences,
     web::{
@@ -16,7 +20,7 @@ use crate::{
         ui::{
             address::escaped,
             context::Context,
-            html::{self, Html, Icon},
+            html::{self, Html, Icon, html},
             layout::{Layout, Tab},
             response::render,
             shared::search::{Choice, Search},
@@ -42,6 +46,10 @@ struct TimelinePage<'r> {
     /// The URL of the events that did not fit on the page.
     earlier: Option<String>,
     timeline: &'r Timeline,
+    picture: Html,
+    untold: Html,
+    /// The cells of the summary, each with the head of its column, which a phone shows beside it.
+    summary: Vec<Vec<(&'static str, Html)>>,
     /// The rows of each day, under its date.
     days: Vec<(String, Vec<Row>)>,
 }
@@ -50,7 +58,7 @@ struct Row {
     time: String,
     icon: Icon,
     kind: &'static str,
-    text: String,
+    text: Html,
     /// URL and text of the link to the row's alert or silence.
     link: Option<(String, &'static str)>,
 }
@@ -59,11 +67,16 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let time = &cx.request.time;
     let search = Search::read(cx, "timeline", "24h");
     let has_heartbeats = cx.request.query.text("heartbeats") == Some("true");
-    let options =
-        TimelineOptions { zone: time.zone, has_heartbeats, lines_max: LINES_MAX, is_shadow: cx.shadow().is_some() };
+    let options = TimelineOptions {
+        zone: time.zone,
+        has_heartbeats,
+        lines_max: LINES_MAX,
+        is_shadow: cx.shadow().is_some(),
+        is_page: true,
+    };
 
     let timeline = if search.errors.is_empty() {
-        Timeline::read(cx.decisions(), silences, &search.query, &options, time.now).await
+        Timeline::read(cx.decisions(), silences, &cx.cluster().addresses(), &search.query, &options, time.now).await
     } else {
         Timeline::of(MergedHistory::empty(time.now), time.now, &options)
     };
@@ -71,7 +84,7 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
     let of_days = timeline.events.chunk_by(|a, b| time.local(a.at).date() == time.local(b.at).date());
     let day = |lines: &[Line]| {
         let date = time.local(lines.first()?.at).format("%a %-d %b %Y").to_string();
-        Some((date, Vec::from_iter(lines.iter().map(|line| row(cx, line)))))
+        Some((date, Vec::from_iter(lines.iter().map(|line| row(cx, &search, line)))))
     };
     let export = selection(cx, "api/v2/carillon/timeline", &search, timeline.until);
     // `between` takes the first moment after the period.
@@ -87,14 +100,25 @@ pub async fn page(cx: &Context<'_>, silences: &Silences) -> Answer {
         export: export.with("heartbeats", &has_heartbeats.to_string()).build(),
         earlier: earlier.map(|until| search.between("timeline", search.since, until).build()),
         timeline: &timeline,
+        picture: picture::of(cx, &search, &timeline),
+        untold: untold::cards(cx, &search, &timeline.untold, UNTOLD_MAX),
+        summary: timeline.summary_rows().iter().map(summary_cells).collect(),
         days: of_days.filter_map(day).collect(),
         search,
     };
     render(StatusCode::OK, &page)
 }
 
-fn row(cx: &Context<'_>, line: &Line) -> Row {
+fn summary_cells(row: &[String; 7]) -> Vec<(&'static str, Html)> {
+    let [name, others @ ..] = row;
+    let cells = [Html::of(html::Breakable(name))].into_iter().chain(others.iter().map(|cell| whole_words(cell)));
+    Timeline::SUMMARY_HEADS.into_iter().zip(cells).collect()
+}
+
+fn row(cx: &Context<'_>, search: &Search<'_>, line: &Line) -> Row {
     let icon = match line.kind {
+        Kind::Resolved if line.expired => Icon("wait", "dim"),
+        Kind::Reloaded => Icon("route", "dim"),
         Kind::Firing | Kind::Fired => Icon("bell", "crit"),
         Kind::Resolved => Icon("ok", "good"),
         Kind::Notified => Icon("in", "info"),
@@ -108,11 +132,24 @@ fn row(cx: &Context<'_>, line: &Line) -> Row {
         (Some(step), _) if cx.silence(&step.id).is_some() => {
             Some((to(format!("silences/{}", escaped(&step.id))), "Open"))
         }
-        (_, [alert]) => Some((to(format!("why/{}", alert.fingerprint)), "Why")),
+        (_, [alert]) => Some((untold::why(cx, &alert.fingerprint, line.at), "Why")),
         _ => None,
     };
 
     let time = cx.request.time.local(line.at).format("%H:%M:%S").to_string();
-    let kind = if line.kind == Kind::Notified { cx.or_shadow("notified", "would notify") } else { line.kind.as_str() };
-    Row { time, icon, kind, text: line.text.clone(), link }
+    let kind = if line.kind == Kind::Notified { cx.or_shadow("notified", "would notify") } else { line.word() };
+    Row { time, icon, kind, text: text(cx, search, line), link }
+}
+
+/// Renders the text of `line`. A line about several alerts opens their list.
+fn text(cx: &Context<'_>, search: &Search<'_>, line: &Line) -> Html {
+    let text = whole_words(&line.text);
+    if line.alerts.len() < 2 {
+        return html!("<bdi>{}</bdi>", text);
+    }
+
+    let alerts = line.alerts.iter().map(|it| (untold::why(cx, &it.fingerprint, line.at), whole_words(&it.name)));
+    let all = || search.between("why", line.at, line.last.unwrap_or(line.at) + TimeDelta::minutes(1)).build();
+    let more = (line.alert_count > line.alerts.len()).then(|| (line.alert_count - line.alerts.len(), all()));
+    Html::render(&Counted { text, alerts: alerts.collect(), more })
 }

@@ -10,7 +10,7 @@ use crate::{
         decision_log::{Pattern, Query},
         merged::{Depth, Gap, MergedHistory},
     },
-    web::ui::{address::UrlBuilder, context::Context, node_names::node_text, request::PageRequest, times::LocalTime},
+    web::ui::{address::UrlBuilder, context::Context, request::PageRequest, times::LocalTime},
 };
 
 /// The choices for the parameter `since`, each as value, label and number of hours.
@@ -100,6 +100,12 @@ impl<'r> Search<'r> {
         search_url(self.request, path, |(name, _)| !names.contains(&name))
     }
 
+    /// Like [`Self::without`], but also keeps a period that is this page's default, since `path` may have another.
+    pub fn elsewhere(&self, path: &str, names: &[&str]) -> UrlBuilder {
+        let span = self.spans.iter().find(|(.., is_current)| *is_current).map_or("", |(value, ..)| value);
+        self.without(path, &[names, &["since"]].concat()).with("since", span)
+    }
+
     /// Returns the URL of this search on the page `path`, for the period from `from` to `until`.
     pub fn between(&self, path: &str, from: Time, until: Time) -> UrlBuilder {
         let from = self.request.time.field(from);
@@ -136,11 +142,7 @@ fn period(request: &PageRequest, hours: i64, errors: &mut Vec<String>) -> (Time,
 
 /// Replaces node names with their display names in the list of nodes whose logs are missing from `history`.
 pub fn name_missing_nodes(cx: &Context<'_>, history: &mut MergedHistory) {
-    for gap in &mut history.gaps {
-        if let Gap::Node(name, _) | Gap::Break(name, _) = gap {
-            *name = node_text(&cx.cluster(), name).into();
-        }
-    }
+    history.name_nodes(&cx.cluster().addresses());
 }
 
 /// Returns a sentence for each way in which `history` is incomplete, such as a node that did not answer. Logs that

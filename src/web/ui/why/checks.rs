@@ -1,9 +1,9 @@
 //! Collects what the decision logs say about one alert. A *check* is what one recorded flush or attempt found.
 //!
-//! The checks are the only evidence of why an alert was not sent. The logs of its peers are also the only evidence of a
-//! request whose node died before recording it.
+//! The checks say what became of an end. The logs of its peers are the only evidence of a request whose node died
+//! before recording it.
 
-use std::{collections::BTreeMap, mem::discriminant, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     base::{
@@ -11,7 +11,7 @@ use crate::{
         durations::{CLAIM_AGE_MAX, CLOCK_ERROR, NETWORK_DELAY, QUESTION_LIMIT},
     },
     history::{
-        decision_log::{Alert, Decision, Muted, Outcome, Phase, Slot, Status, Why},
+        decision_log::{Alert, Decision, Outcome, Phase, Slot, Status, Why},
         merged::{AlertTimeline, Firing, Target},
     },
 };
@@ -21,32 +21,15 @@ const STARTS_MAX: usize = 2_000;
 /// The maximum number of log records about requests to receivers that are kept for one alert; the oldest are dropped.
 const REQUESTS_MAX: usize = 2_000;
 
+/// A flush or an attempt that found the alert resolved.
+#[derive(PartialEq)]
 pub struct Check {
-    pub at: Time,
     pub receiver: Arc<str>,
     /// The integration that the recorded flush or attempt was for. `None` if it concerned the whole receiver.
     pub integration: Option<Slot>,
     pub group_key: Arc<str>,
-    pub found: Found,
-}
-
-pub enum Found {
-    Failed(String),
-    GivenUp,
-    Muted(Arc<Muted>),
-    Interrupted,
-    BackOff,
-    LeftToPeer,
-    NothingDue,
-    /// The alert was firing, and nothing kept it from being sent.
-    Firing,
-    Ended {
-        /// The time since which the group had been waiting to deliver a notification, when a flush found the alert
-        /// resolved. `None` if no notification was waiting.
-        due_since: Option<Time>,
-    },
-    /// The resolution was only written to the notification log, because `send_resolved` was off.
-    EndNoted,
+    /// Whether the resolution was only written to the notification log, because `send_resolved` was off.
+    pub is_only_noted: bool,
 }
 
 /// What one entry of a decision log says about a request to a receiver. The entry may come from the sending node, or
@@ -88,18 +71,15 @@ impl Checks {
     /// may be added in any order.
     pub fn add(&mut self, decision: &Decision, alert: &Alert, start: Time) {
         let check = Check {
-            at: decision.at,
             receiver: Arc::clone(&decision.receiver),
             integration: decision.integration.clone(),
             group_key: Arc::clone(&decision.group.key),
-            found: Found::of(decision, alert),
+            is_only_noted: decision.outcome == Outcome::LoggedOnly,
         };
 
         let known = self.by_start.entry(start).or_default();
-        match known.iter_mut().find(|known| known.is_like(&check)) {
-            Some(known) if check.says_more_than(known) => *known = check,
-            Some(_) => {}
-            None => known.push(check),
+        if alert.status == Status::Resolved && decision.why != Why::NeverDelivered && !known.contains(&check) {
+            known.push(check);
         }
 
         if self.by_start.len() > STARTS_MAX {
@@ -128,36 +108,17 @@ impl Checks {
         open
     }
 
-    /// Returns what the recorded flushes and attempts found about one `firing` of the alert, oldest first.
+    /// Returns what the recorded flushes and attempts found about one `firing` of the alert.
     pub fn of(&self, timeline: &AlertTimeline, firing: &Firing) -> Vec<&Check> {
         let starts =
             self.by_start.range(firing.start..).take_while(|(start, _)| timeline.firing_at(**start) == Some(firing));
-        let mut checks: Vec<&Check> = starts.flat_map(|(_, checks)| checks).collect();
-        checks.sort_by_key(|check| check.at);
-        checks
+        starts.flat_map(|(_, checks)| checks).collect()
     }
 }
 
 impl Check {
     pub fn concerns(&self, receiver: &str, integration: Option<&Slot>) -> bool {
         *self.receiver == *receiver && (self.integration.is_none() || self.integration.as_ref() == integration)
-    }
-
-    pub fn saw_end(&self) -> bool {
-        matches!(self.found, Found::Ended { .. } | Found::EndNoted)
-    }
-
-    fn is_like(&self, other: &Check) -> bool {
-        discriminant(&self.found) == discriminant(&other.found)
-            && self.receiver == other.receiver
-            && self.integration == other.integration
-            && self.group_key == other.group_key
-    }
-
-    /// Whether to keep this log record about an alert rather than `other`, which has the same result. The record closer
-    /// to the alert's resolution is kept: the later one if the alert was firing, the earlier one if it had resolved.
-    fn says_more_than(&self, other: &Check) -> bool {
-        if self.saw_end() { self.at < other.at } else { self.at > other.at }
     }
 }
 
@@ -203,46 +164,6 @@ impl Request {
         };
 
         self.at - seen.at <= begins_within && seen.at - end <= NETWORK_DELAY && self.target == seen.target
-    }
-}
-
-impl Found {
-    fn of(decision: &Decision, alert: &Alert) -> Self {
-        if decision.why == Why::NeverDelivered {
-            return Found::GivenUp;
-        }
-
-        // The decision has the alert's status from when the request ended.
-        let fires = alert.status == Status::Firing;
-        if let Some(attempt) = &decision.attempt
-            && decision.outcome == Outcome::Failed
-            && alert.notified
-            && (fires || alert.ends_at > Some(attempt.requested_at))
-        {
-            return Found::Failed(attempt.error.as_deref().unwrap_or("no answer").to_owned());
-        }
-
-        if !fires {
-            return match decision.outcome {
-                Outcome::LoggedOnly => Found::EndNoted,
-                Outcome::NotDue | Outcome::Muted if decision.why != Why::NoLongerDue => {
-                    Found::Ended { due_since: None }
-                }
-                _ if decision.is_peer_notification() => Found::Ended { due_since: None },
-                _ => Found::Ended { due_since: decision.tick },
-            };
-        }
-
-        if let Some(by) = &alert.muted {
-            return Found::Muted(Arc::clone(by));
-        }
-        match decision.why {
-            Why::ProgramEnds => Found::Interrupted,
-            Why::BackOff => Found::BackOff,
-            Why::EarlierPosition | Why::Claimed => Found::LeftToPeer,
-            Why::NothingNew if decision.outcome == Outcome::NotDue => Found::NothingDue,
-            _ => Found::Firing,
-        }
     }
 }
 

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::{
     checks::Check,
-    outcomes::{Addressee, FiringOutcome, Record},
+    outcomes::{Addressee, Record, WordedOutcome},
 };
 use crate::{
     alert::{Alert, Fingerprint, Labels},
     base::clock::Time,
     config::Route,
     history::{
-        decision_log::Page,
+        decision_log::{Page, Standing},
         merged::{Failure, Firing, MergedHistory, Notified},
     },
     pipeline::dispatch::{DeliveryStatus, Dispatcher, IntegrationStatus},
@@ -36,7 +36,7 @@ pub struct Explanation<'s> {
     /// The routes that the alert matches under the current configuration.
     pub routes: &'s [Arc<Route>],
     pub record: &'s Record<'s>,
-    pub outcomes: &'s [FiringOutcome],
+    pub outcomes: &'s [WordedOutcome],
     /// Whether the alert is held: it has expired here, but may still fire because this node may have missed a post.
     pub is_held: bool,
     /// Sentences that warn that the store may have dropped this alert, each naming the limit that was reached. Empty if
@@ -72,7 +72,7 @@ impl Explanation<'_> {
         self.alert.as_ref().is_some_and(|alert| alert.explicit && alert.ends_at <= Some(alert.shown_start()))
     }
 
-    pub fn last_outcomes(&self) -> impl Iterator<Item = &FiringOutcome> {
+    pub fn last_outcomes(&self) -> impl Iterator<Item = &WordedOutcome> {
         self.outcomes.iter().filter(|outcome| Some(&outcome.firing) == self.last_firing())
     }
 
@@ -89,16 +89,20 @@ impl Explanation<'_> {
         self.last_firing().is_some_and(|firing| self.record.had_this_config(firing))
     }
 
-    /// Returns whether and when `integration` was notified of the alert's current firing. The notification log says
-    /// whether the alert counts as notified, and the decision logs say whether a notification really included it.
-    pub fn got(&self, group: &Group, integration: &IntegrationStatus) -> Got {
-        let Some(last) = integration.notified_firing() else { return Got::Nothing };
-
+    /// Returns the outcome of the alert's current firing at `integration`, if one is known.
+    pub fn outcome_at(&self, group: &Group, integration: &IntegrationStatus) -> Option<&WordedOutcome> {
         let to = addressee(group, integration);
-        match self.last_outcomes().find(|outcome| outcome.to == to).map(|outcome| &outcome.result) {
-            Some(Ok(first)) => Got::Notified(*first),
-            Some(Err(_)) => Got::Cut,
-            None => Got::Notified(last),
+        self.last_outcomes().find(|outcome| outcome.to == to)
+    }
+
+    /// Returns whether and when `integration` was notified of the alert's current firing. Where the outcome has no
+    /// time, or the decision log is off, the notification log has that of the last message.
+    pub fn got(&self, group: &Group, integration: &IntegrationStatus) -> Got {
+        match self.outcome_at(group, integration) {
+            Some(WordedOutcome { result: Ok(first), .. }) => Got::Notified(*first),
+            Some(WordedOutcome { standing: Standing::Cut, .. }) => Got::Cut,
+            Some(WordedOutcome { standing, .. }) if !standing.has_it() => Got::Nothing,
+            _ => integration.notified_firing().map_or(Got::Nothing, Got::Notified),
         }
     }
 

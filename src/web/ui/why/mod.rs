@@ -18,6 +18,7 @@ pub(super) mod why_search;
 use std::sync::Arc;
 
 use askama::Template;
+use chrono::TimeDelta;
 use http::StatusCode;
 use serde_json::json;
 
@@ -25,7 +26,7 @@ use self::{
     checks::Checks,
     decision_text::Line,
     explanation::{Explanation, GROUPS_MAX},
-    outcomes::{Addressee, FiringOutcome, Record},
+    outcomes::{Record, WordedOutcome},
     steps::Step,
     story::Picture,
     verdict::Verdict,
@@ -74,6 +75,8 @@ struct WhyPage {
     name: Html,
     identity: Html,
     labels: Vec<Html>,
+    /// The verdict for an earlier firing, if the URL asks for one.
+    earlier: Option<Verdict>,
     verdict: Verdict,
     actions: Vec<Action>,
     /// The alert's start, severity and summary. `None` if it does not fire.
@@ -146,14 +149,7 @@ pub async fn page(
 
     let paths = route_paths(dispatcher, &cx.config.route, &labels);
     let routes: Vec<_> = paths.iter().filter_map(|path| path.last().cloned()).collect();
-    let record = Record {
-        cx,
-        history: &history,
-        timeline,
-        checks: &checks,
-        routes: &routes,
-        under_way: if shown.is_none() { under_way(dispatcher, fingerprint, time.now) } else { Vec::new() },
-    };
+    let record = Record { cx, history: &history, timeline, checks: &checks };
     let outcomes = record.outcomes();
 
     let vanished = timeline.firings.last().filter(|last| last.end.is_none() && alert.is_none());
@@ -228,22 +224,6 @@ async fn read_history(decisions: &Reader, permit: HistoryPermit, query: &Query, 
     (history, checks)
 }
 
-/// Returns the integrations that are still trying to deliver a notification for a group that contains `alert`. Each
-/// comes with the time since which that notification has been outstanding.
-fn under_way(dispatcher: &Dispatcher, alert: Fingerprint, now: Time) -> Vec<(Addressee, Time)> {
-    let mut groups = dispatcher.group_snapshots(now);
-    groups.retain(|group| group.entries.iter().any(|entry| entry.fingerprint() == alert));
-
-    let mut all = Vec::new();
-    for group in &groups {
-        for status in dispatcher.integration_statuses(group) {
-            let to = Addressee::new(&group.receiver.name, status.kind, status.index);
-            all.extend(status.delivery.map(|delivery| (to, delivery.since)));
-        }
-    }
-    all
-}
-
 fn state(time: &LocalTime, shown: &ShownAlert) -> Html {
     let text = cut(&summary(&shown.entry.lock().annotations), 400);
     let mark = shown.severity.mark();
@@ -299,6 +279,11 @@ impl WhyPage {
         let mut verdict = shown.map_or_else(|| explanation.ended(), |shown| explanation.verdict(shown));
         explanation.add_remarks(&mut verdict);
 
+        let at = request.query.text("at").and_then(|text| text.parse().ok()).and_then(Time::from_timestamp_micros);
+        let asked_for =
+            at.and_then(|at| explanation.record.timeline.firing_at(at.checked_add_signed(TimeDelta::microseconds(1))?));
+        let earlier = asked_for.filter(|firing| Some(*firing) != explanation.last_firing());
+
         let here = || request.to(&format!("why/{fingerprint}"));
         WhyPage {
             layout: cx.layout(Tab::Why, format!("Why: {}", html::shown_text(&cut(name, 60)))),
@@ -320,12 +305,13 @@ impl WhyPage {
             shows_decisions: log_query.cursor.is_some(),
             more: found.next.as_ref().map(|next| here().with("after", &next.to_string()).build()),
             annotations: alert.map(|alert| annotations(&alert.annotations)).unwrap_or_default(),
+            earlier: earlier.map(|firing| explanation.earlier_firing(firing)),
             verdict,
         }
     }
 
     /// Returns the page's content as JSON with plain texts, for `carillonctl why`.
-    fn as_text(&self, labels: &Labels, outcomes: &[FiringOutcome]) -> serde_json::Value {
+    fn as_text(&self, labels: &Labels, outcomes: &[WordedOutcome]) -> serde_json::Value {
         let text = |html: &Html| html.text().trim().to_owned();
         let texts = |all: &[Html]| all.iter().map(text).collect::<Vec<_>>();
 
@@ -338,7 +324,7 @@ impl WhyPage {
                 "detail": text(&line.small),
             })
         };
-        let outcome = |outcome: &FiringOutcome| {
+        let outcome = |outcome: &WordedOutcome| {
             json!({
                 "startsAt": format_api_time(outcome.firing.start),
                 "endsAt": outcome.firing.end.map(format_api_time),

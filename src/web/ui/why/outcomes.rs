@@ -1,23 +1,19 @@
 //! The outcome of each firing of an alert for each integration: when it was delivered, or why it was not.
-//!
-//! Receivers and reasons come from the decision logs. The current configuration is used only for a firing that began
-//! after it was loaded. A *check* is what one recorded flush or attempt found (see `checks`).
+//! It only words the outcomes of the history.
 
-use std::{collections::BTreeSet, sync::Arc};
-
-use chrono::TimeDelta;
+use std::sync::Arc;
 
 use super::{
-    checks::{Check, Checks, Found},
+    checks::Checks,
     decision_text::{CUT_BY, addressed, muted_by},
 };
 use crate::{
     alert::Alert,
     base::clock::{Time, delta},
-    config::{Config, Route},
+    config::Config,
     history::{
-        decision_log::{Answered, Slot},
-        merged::{AlertTimeline, Firing, Gap, MergedHistory, Notified, Target},
+        decision_log::{Answered, Slot, Standing},
+        merged::{AlertTimeline, Firing, Gap, JoinedOutcome, MergedHistory, Notified, Target},
     },
     web::ui::{
         context::Context,
@@ -30,17 +26,17 @@ use crate::{
 /// The maximum number of firings that are explained. The newest ones are chosen.
 const FIRINGS_MAX: usize = 200;
 
-/// A receiver and one of its integrations. The integration is `None` if the decision was for the whole receiver, as
-/// when an entire group is muted.
+/// A receiver and one of its integrations. The integration is `None` if the receiver has none.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Addressee {
     pub receiver: Arc<str>,
     pub integration: Option<Slot>,
 }
 
-pub struct FiringOutcome {
+pub struct WordedOutcome {
     pub firing: Firing,
     pub to: Addressee,
+    pub standing: Standing,
     /// The time of the first delivery, or the reason why there was none.
     pub result: Result<Time, Html>,
 }
@@ -85,7 +81,8 @@ pub fn add_present(history: &mut MergedHistory, alert: &Alert, is_over: bool) {
             is_running: !is_over,
             is_exact: true,
             is_recorded: false,
-            reaches_nobody: false,
+            is_chosen: true,
+            has_expired: is_over && !alert.explicit,
         });
     }
 }
@@ -96,34 +93,30 @@ pub struct Record<'a> {
     pub history: &'a MergedHistory,
     pub timeline: &'a AlertTimeline,
     pub checks: &'a Checks,
-    /// The routes that the alert matches under the current configuration.
-    pub routes: &'a [Arc<Route>],
-    /// The unfinished deliveries of the alert's groups, each with the time since which it has been outstanding. They
-    /// are needed because the decision log records a delivery only once an attempt has ended.
-    pub under_way: Vec<(Addressee, Time)>,
 }
 
 impl Record<'_> {
-    /// Returns the outcome of each firing for each integration, oldest first. A firing that has not ended has outcomes
-    /// only for the integrations that were sent a notification for it.
-    pub fn outcomes(&self) -> Vec<FiringOutcome> {
+    /// Returns the known outcome of each firing for each integration, oldest first.
+    pub fn outcomes(&self) -> Vec<WordedOutcome> {
         let firings = &self.timeline.firings;
-        let mut outcomes = Vec::new();
-        for (index, firing) in firings.iter().enumerate().skip(firings.len().saturating_sub(FIRINGS_MAX)) {
-            let end = firing.end.or(firings.get(index + 1).map(|next| next.start));
-            let checks = self.checks.of(self.timeline, firing);
+        let newest = &firings[firings.len().saturating_sub(FIRINGS_MAX)..];
+        newest.iter().flat_map(|firing| self.outcomes_of(firing)).collect()
+    }
 
-            for to in self.addressees(firing, &checks) {
-                let mut its_checks = checks.clone();
-                its_checks.retain(|check| check.concerns(&to.receiver, to.integration.as_ref()));
-
-                let unsent = || end.map(|end| Err(self.reason(firing, end, &to, &its_checks)));
-                if let Some(result) = self.delivery(firing, &to).or_else(unsent) {
-                    outcomes.push(FiringOutcome { firing: *firing, to, result });
-                }
-            }
-        }
-        outcomes
+    pub fn outcomes_of(&self, firing: &Firing) -> Vec<WordedOutcome> {
+        let worded = |outcome: &JoinedOutcome| {
+            let record = &outcome.record;
+            Some(WordedOutcome {
+                firing: *firing,
+                to: Addressee { receiver: Arc::clone(&record.receiver), integration: record.integration.clone() },
+                standing: record.standing.clone(),
+                result: match outcome.message() {
+                    Some(message) => Ok(message.at),
+                    None => Err(self.reason(firing, outcome)?),
+                },
+            })
+        };
+        self.history.outcomes_of(self.timeline, firing).filter_map(worded).collect()
     }
 
     /// Whether this node's current configuration was in force during all of `firing`.
@@ -141,165 +134,27 @@ impl Record<'_> {
         all.iter().take(until).skip(from).filter(|sent| !sent.firing.is_empty())
     }
 
-    fn addressees(&self, firing: &Firing, checks: &[&Check]) -> BTreeSet<Addressee> {
-        let checked = checks.iter().map(|check| (&check.receiver, check.integration.clone()));
-        let notified =
-            self.notifications(firing).map(|sent| (&sent.target.receiver, Some(sent.target.integration.clone())));
-        let mut all: BTreeSet<Addressee> = checked
-            .chain(notified)
-            .map(|(receiver, integration)| Addressee { receiver: Arc::clone(receiver), integration })
-            .collect();
-
-        if self.had_this_config(firing) {
-            for receiver in self.routes.iter().filter_map(|route| self.cx.config.receiver(&route.receiver)) {
-                all.remove(&Addressee { receiver: Arc::clone(&receiver.name), integration: None });
-                all.extend(receiver.integrations.iter().map(|one| Addressee::new(&receiver.name, one.kind, one.index)));
+    /// Says why no message had `firing`. Returns `None` if one had it, but its time is not recorded.
+    fn reason(&self, firing: &Firing, outcome: &JoinedOutcome) -> Option<Html> {
+        let lost_from = || self.cx.request.time.clock(outcome.lost_from.unwrap_or(outcome.record.at));
+        Some(match outcome.standing() {
+            Standing::Unflushed(_) if self.history.was_posted_as_over(firing) => {
+                html!("it was already over when it was first posted")
             }
-        } else {
-            all.retain(|to| self.needs_own_outcome(firing, to, checks));
-        }
-        all
-    }
-
-    /// Whether the Why page lists a separate outcome of `firing` for `to`, which is a receiver or one of its
-    /// integrations.
-    ///
-    /// Sometimes only the receiver can be listed. The log names no integrations while a receiver is muted as a whole.
-    /// And an integration that is first logged after the alert resolved may not have existed during the firing.
-    fn needs_own_outcome(&self, firing: &Firing, to: &Addressee, checks: &[&Check]) -> bool {
-        let its_checks = || checks.iter().filter(|check| check.receiver == to.receiver);
-        let was_all_muted = its_checks().any(|check| check.integration.is_none() && !check.saw_end());
-
-        if to.integration.is_none() {
-            let is_notified = self.notifications(firing).any(|sent| sent.target.receiver == to.receiver);
-            return !is_notified && (was_all_muted || its_checks().all(|check| check.integration.is_none()));
-        }
-
-        let saw_firing = its_checks().any(|check| check.integration == to.integration && !check.saw_end());
-        !was_all_muted || saw_firing || self.notifications(firing).any(|sent| to.got(sent))
-    }
-
-    /// Returns when `firing` was first delivered to `to`, or an error text if it was cut from every notification.
-    /// Returns `None` if no notification was sent for it.
-    fn delivery(&self, firing: &Firing, to: &Addressee) -> Option<Result<Time, Html>> {
-        let notifications = || self.notifications(firing).filter(|sent| to.got(sent));
-        if let Some(whole) = notifications().find(|sent| sent.cut.is_empty()) {
-            return Some(Ok(whole.at));
-        }
-
-        let at = self.cx.request.time.clock(notifications().last()?.at);
-        Some(Err(html!("it was cut from the message at {}, by {}", at, CUT_BY)))
-    }
-
-    fn reason(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
-        // The last check that found a cause decides. Failures rank highest, because the waits after a failure are not a
-        // cause of their own.
-        let mut ranked = checks.to_vec();
-        ranked.sort_by_key(|check| match check.found {
-            Found::Failed(_) => 2,
-            Found::GivenUp => 1,
-            _ => 0,
-        });
-        if let Some(cause) = ranked.iter().rev().find_map(|check| self.cause(firing, to, check)) {
-            return cause;
-        }
-
-        if let Some(since) = self.busy_since(to, checks).filter(|since| *since < end) {
-            let since = self.cx.request.time.clock(since);
-            return html!("it ended while a message of its group, due since {}, had not got through", since);
-        }
-        self.unchecked(firing, end, to, checks)
-    }
-
-    fn cause(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Html> {
-        let time = &self.cx.request.time;
-        Some(match &check.found {
-            Found::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
-            Found::GivenUp => html!("it ended before the receiver accepted it"),
-            Found::Muted(by) => {
-                html!("it was suppressed{}", muted_by(self.cx, self.history, &self.timeline.labels, by, check.at).1)
+            Standing::Unflushed(timer) => {
+                let (key, value) = timer.setting();
+                html!("it ended within {} ({}), before its group was flushed", key, length(delta(value)))
             }
-            Found::Interrupted => html!("the node was stopped at {}, before it had an answer", time.clock(check.at)),
-            Found::BackOff => html!("it waited for the receiver’s back-off or rate limit"),
-            Found::LeftToPeer => html!("it was left to another node"),
-            Found::NothingDue => match self.still_open(firing, to, check) {
-                Some(at) => html!("the receiver still had it as firing, from the message at {}", time.clock(at)),
-                None => html!("no message was due at {}, and the reason is not recorded", time.clock(check.at)),
-            },
-            Found::Firing | Found::Ended { .. } | Found::EndNoted => return None,
+            Standing::NoIntegration => html!("the receiver has no integration, and so notifies nobody"),
+            Standing::Muted(by) => {
+                let (_, by) = muted_by(self.cx, self.history, &self.timeline.labels, by, outcome.record.at);
+                html!("it was suppressed{}", by)
+            }
+            Standing::Due => html!("a message was due at {}, and did not get through", lost_from()),
+            Standing::Open => html!("the receiver still had it as firing, from an earlier message"),
+            Standing::Failed(error) => html!("the delivery failed: {}", Shown(&cut(&plain_error(error), 200))),
+            Standing::Cut => html!("it was cut from the message at {}, by {}", lost_from(), CUT_BY),
+            Standing::Unknown | Standing::Logged | Standing::Sent => return None,
         })
-    }
-
-    /// Checks whether the integration `to` still believed that the alert was firing from an earlier time when `firing`
-    /// began. If so, returns when it was notified of that earlier firing. It believed so if the group's last
-    /// notification about the alert reported it as firing, and no resolution has been logged since.
-    fn still_open(&self, firing: &Firing, to: &Addressee, check: &Check) -> Option<Time> {
-        let is_earlier =
-            |sent: &&Notified| sent.at < firing.start && to.got(sent) && sent.target.group_key == check.group_key;
-        let last = self.history.notifications.iter().rfind(is_earlier)?;
-
-        let checks = self.checks.of(self.timeline, self.timeline.firing_at(last.at)?);
-        let is_noted = checks.iter().any(|check| {
-            matches!(check.found, Found::EndNoted) && check.concerns(&to.receiver, to.integration.as_ref())
-        });
-        (!last.firing.is_empty() && last.cut.is_empty() && !is_noted).then_some(last.at)
-    }
-
-    /// If a notification to the integration `to` was still undelivered when the alert resolved, returns since when. The
-    /// time comes from the first logged flush or attempt in `checks` that saw the alert resolved. Failing that, it
-    /// comes from the delivery that is still running.
-    fn busy_since(&self, to: &Addressee, checks: &[&Check]) -> Option<Time> {
-        match checks.iter().find(|check| check.saw_end()).map(|check| &check.found) {
-            Some(Found::Ended { due_since }) => *due_since,
-            Some(_) => None,
-            None => self.under_way.iter().find(|(other, _)| other == to).map(|(_, since)| *since),
-        }
-    }
-
-    /// Returns the best available reason why `to` was not notified of `firing`, which ended at `end`. It is the
-    /// fallback for when no recorded flush or attempt shows a cause.
-    fn unchecked(&self, firing: &Firing, end: Time, to: &Addressee, checks: &[&Check]) -> Html {
-        if !self.cx.decisions().is_on() {
-            return html!("this node keeps no record");
-        }
-        if self.history.gaps.iter().any(|gap| matches!(gap, Gap::Unlisted | Gap::TooLarge)) {
-            return html!("the record is incomplete");
-        }
-        if !checks.iter().all(|check| check.saw_end()) {
-            return html!("the reason is not recorded");
-        }
-
-        let all = self.checks.of(self.timeline, firing);
-        let was_checked_for_others = all.iter().any(|check| check.receiver == to.receiver && !check.saw_end());
-        if !was_checked_for_others && let Some((wait, interval)) = self.timers(firing, end, to) {
-            return html!(
-                "it ended before its group was flushed, which takes group_wait ({}) in a new group, and up to \
-                 group_interval ({}) in a running one",
-                length(wait),
-                length(interval)
-            );
-        }
-        match checks.first() {
-            Some(first) => {
-                html!("it had ended by the first flush on record, at {}", self.cx.request.time.clock(first.at))
-            }
-            None => html!("the reason is not recorded"),
-        }
-    }
-
-    /// Returns the route's `group_wait` and `group_interval` if they explain why `firing` was not notified: it ended
-    /// before any flush. Both are returned because the log does not say which timer ran. Returns `None` if the route
-    /// may have had other values then, or if the history is incomplete.
-    fn timers(&self, firing: &Firing, end: Time, to: &Addressee) -> Option<(TimeDelta, TimeDelta)> {
-        let routes = self.routes.iter().filter(|route| route.receiver == to.receiver);
-        let mut timers = routes.map(|route| (delta(route.group_wait), delta(route.group_interval)));
-        let (wait, interval) = timers.next()?;
-        let were_in_force = self.had_this_config(firing) && timers.all(|other| other == (wait, interval));
-
-        let is_whole = self.history.from <= firing.learned && self.history.has_all_of(firing);
-        // A timer may be a little late.
-        let is_short = end - firing.learned <= wait.max(interval) + TimeDelta::seconds(1);
-
-        (were_in_force && is_whole && is_short).then_some((wait, interval))
     }
 }

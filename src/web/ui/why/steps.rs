@@ -258,7 +258,7 @@ impl Explanation<'_> {
 
         let to = addressee(group, integration);
         let last = self.last_notifications().filter(|sent| to.got(sent)).last();
-        let is_cut = last.is_some_and(|sent| !sent.cut.is_empty());
+        let is_cut = last.is_some_and(|sent| !sent.cut.is_empty()) || self.got(group, integration) == Got::Cut;
 
         let time = &self.request.time;
         match (integration.fired, integration.resolved) {

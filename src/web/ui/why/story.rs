@@ -6,7 +6,7 @@ use chrono::TimeDelta;
 
 use super::{
     decision_text::{self, Line, muted_by, past_silence, version},
-    outcomes::FiringOutcome,
+    outcomes::WordedOutcome,
 };
 use crate::{
     alert::Fingerprint,
@@ -45,7 +45,7 @@ pub fn lines(
     cx: &Context<'_>,
     history: &MergedHistory,
     alert: Fingerprint,
-    outcomes: &[FiringOutcome],
+    outcomes: &[WordedOutcome],
     receiver: Option<&str>,
     limit: usize,
 ) -> (Vec<Line>, Option<Time>) {
@@ -182,7 +182,7 @@ fn line(
     alert: Fingerprint,
     timeline: &AlertTimeline,
     same: &[&Event<'_>],
-    outcomes: &[FiringOutcome],
+    outcomes: &[WordedOutcome],
     is_cluster: bool,
 ) -> Line {
     let time = &cx.request.time;
@@ -194,6 +194,11 @@ fn line(
             small.extend(reasons(cx, outcomes, firing));
             (Icon("bell", "crit"), if firing.is_exact { html!("<b>Fired</b>") } else { html!("<b>Seen firing</b>") })
         }
+        What::Resolved(_, firing) if firing.has_expired => {
+            small.push(html!("its endsAt passed"));
+            (Icon("wait", "dim"), html!("<b>Expired</b> after {}", length(event.at - firing.start)))
+        }
+        What::Reloaded(node) => (Icon("route", "dim"), html!("<b>Reloaded</b> on {}", bdi(node))),
         What::Resolved(_, firing) => {
             (Icon("ok", "good"), html!("<b>Resolved</b> after {}", length(event.at - firing.start)))
         }
@@ -205,8 +210,13 @@ fn line(
         }
         What::Failed(failure, part) => {
             small.push(attempts(part.count));
-            let words =
-                if failure.delivered_before.contains(&alert) { "Later message not delivered" } else { "Not delivered" };
+            let words = if part.resolved.contains(&alert) {
+                "“Resolved” not delivered"
+            } else if failure.delivered_before.contains(&alert) {
+                "Later message not delivered"
+            } else {
+                "Not delivered"
+            };
             (Icon("fail", "crit"), html!("<b>{} to {}</b>: {}", words, target(cx, &failure.target), error(&part.error)))
         }
         What::Fallback(sent) => {
@@ -273,16 +283,10 @@ fn delivery_remarks(
 }
 
 /// Returns a sentence for each reason why integrations were not notified of `firing`, with their names.
-pub fn reasons(cx: &Context<'_>, outcomes: &[FiringOutcome], firing: &Firing) -> Vec<Html> {
-    let unsent = Vec::from_iter(outcomes.iter().filter(|outcome| outcome.firing == *firing && outcome.result.is_err()));
+pub fn reasons(cx: &Context<'_>, outcomes: &[WordedOutcome], firing: &Firing) -> Vec<Html> {
     let mut by_reason: BTreeMap<&Html, Vec<Html>> = BTreeMap::new();
-    for FiringOutcome { to, result, .. } in &unsent {
-        let covers = |whole: &&FiringOutcome| {
-            whole.to.integration.is_none() && whole.to.receiver == to.receiver && whole.result == *result
-        };
-        if let Err(reason) = result
-            && (to.integration.is_none() || !unsent.iter().any(covers))
-        {
+    for WordedOutcome { to, result, .. } in outcomes.iter().filter(|outcome| outcome.firing == *firing) {
+        if let Err(reason) = result {
             by_reason.entry(reason).or_default().push(to.name(cx.config));
         }
     }

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     base::clock::Time,
+    history::{decision_log::Standing, merged::Firing},
     pipeline::dispatch::{DeliveryStatus, IntegrationStatus},
     web::ui::{
         html::{Html, Icon, Shown, bdi, count, cut, html, join, listing},
@@ -93,8 +94,8 @@ impl Explanation<'_> {
     /// alerts of a group a notification included, and that log may be missing.
     fn unverified(&self) -> Option<Html> {
         let unverified = self.integrations().filter(|(group, integration)| {
-            let to = addressee(group, integration);
-            let is_recorded = self.last_notifications().any(|sent| to.got(sent) && sent.took.is_some());
+            let outcome = self.outcome_at(group, integration);
+            let is_recorded = outcome.is_some_and(|it| it.standing != Standing::Logged);
             group.members.len() > 1 && integration.notified_firing().is_some() && !is_recorded
         });
 
@@ -109,6 +110,35 @@ impl Explanation<'_> {
             Got::Cut | Got::Nothing => None,
         });
         notifications.collect()
+    }
+
+    /// Says who got the current firing, even by a former route. Returns `None` if nobody did.
+    fn earlier(&self) -> Option<Html> {
+        let recorded = self.last_outcomes().filter_map(|it| Some((it.to.clone(), *it.result.as_ref().ok()?)));
+        let times = self.times(self.first_deliveries().into_iter().chain(recorded))?;
+        Some(html!("Before that it {} notified {}.", self.cx.or_shadow("was", "would have been"), times))
+    }
+
+    /// Returns the verdict for `firing`, which is not the alert's last.
+    pub(super) fn earlier_firing(&self, firing: &Firing) -> Verdict {
+        let time = &self.request.time;
+        let outcomes = self.record.outcomes_of(firing);
+        let sent = self.times(outcomes.iter().filter_map(|it| Some((it.to.clone(), *it.result.as_ref().ok()?))));
+
+        let (class, icon) = if outcomes.iter().any(|it| it.standing.is_loss()) {
+            (" c", Icon("fail", "crit"))
+        } else if sent.is_some() && outcomes.iter().all(|it| it.result.is_ok()) {
+            ("", Icon("ok", "good"))
+        } else {
+            (" q", Icon("none", "dim"))
+        };
+        let notified = self.cx.or_shadow("was notified", "would have been notified");
+        let what = sent.map_or_else(|| html!("has no recorded notification"), |sent| html!("{} {}", notified, sent));
+
+        let reasons = story::reasons(self.cx, &outcomes, firing);
+        let mut texts = Vec::from_iter(reasons.iter().map(|reason| html!("{}.", reason)));
+        texts.push(html!("The alert has fired again since. The rest of this page begins with its latest firing."));
+        Verdict { class, icon, title: html!("The firing from {} {}.", time.clock(firing.start), what), texts }
     }
 
     /// Lists who was notified when, grouped by minute, as in `at 02:40: pager, chat; at 02:49: second`. Other parts of
@@ -227,7 +257,10 @@ impl Explanation<'_> {
                 class: " w",
                 icon: Icon("warn", "f warn"),
                 title: html!("Nobody is notified: the receiver has no integration."),
-                texts: vec![html!("Its route ends at a receiver that notifies nobody.")],
+                texts: [html!("Its route ends at a receiver that notifies nobody.")]
+                    .into_iter()
+                    .chain(self.earlier())
+                    .collect(),
             };
         }
 
@@ -236,7 +269,7 @@ impl Explanation<'_> {
         let [failing, fails_later] = [lacking, served].map(|all| (!all.is_empty()).then(|| self.receivers_among(&all)));
         let (sending, waiting): (Vec<_>, Vec<_>) = self
             .integrations()
-            .filter(|(group, each)| group.failure.is_none() && each.notified_firing().is_none())
+            .filter(|(group, each)| group.failure.is_none() && self.got(group, each) == Got::Nothing)
             .partition(|(_, each)| each.delivery.is_some());
 
         let cut_from: Vec<&Group> = self
@@ -291,9 +324,7 @@ impl Explanation<'_> {
         let group = self.groups.first().map(|(group, _)| *group);
         let by = group.and_then(|group| Cause::of(self.cx, shown, group));
 
-        // The history also has the receivers from before a configuration change.
-        let recorded = self.last_outcomes().filter_map(|fate| Some((fate.to.clone(), *fate.result.as_ref().ok()?)));
-        let notified = self.times(self.first_deliveries().into_iter().chain(recorded));
+        let notified = self.earlier();
         let outcome = match notified {
             None => self.cx.or_shadow("Not notified", "Would not have been notified"),
             Some(_) => self.cx.or_shadow("No longer notified", "Would no longer be notified"),
@@ -304,10 +335,7 @@ impl Explanation<'_> {
             _ => html!("{}: muted by time", outcome),
         };
 
-        let mut texts = Vec::new();
-        if let Some(times) = &notified {
-            texts.push(html!("Before that it {} notified {}.", self.cx.or_shadow("was", "would have been"), times));
-        }
+        let mut texts = Vec::from_iter(notified);
 
         if let Some(silence) = self.cx.snapshot.acknowledgement(shown) {
             let time = &self.request.time;

@@ -19,8 +19,8 @@ use crate::{
     config::Config,
     go::text::parse_time,
     history::{
-        decision_log::{Muted, Outcome, Query, Status},
-        merged::{Depth, MergedHistory},
+        decision_log::{Muted, Outcome, Query, Standing, Status},
+        merged::{Depth, JoinedOutcome, MergedHistory},
     },
     state::alert_store::Alerts,
     web::{
@@ -92,9 +92,37 @@ struct Finding<'a> {
     muted: Option<(Time, &'a Muted)>,
     /// The time of the last failure, and its description.
     failed: Option<(Time, &'static str)>,
+    /// Why no message was due, if neither a mute nor a failure is the cause.
+    unsent: Option<(Time, &'static str)>,
 }
 
-impl Finding<'_> {
+impl<'a> Finding<'a> {
+    /// Adds the `outcome` of a firing that lasted `until` this time.
+    fn add(&mut self, outcome: &'a JoinedOutcome, is_running: bool, until: Time) {
+        let at = outcome.record.at;
+        match outcome.standing() {
+            Standing::Sent | Standing::Logged => {
+                let first = outcome.message().map(|message| (message.at, Status::Firing));
+                self.notified = self.notified.into_iter().chain(first).max_by_key(|(at, _)| *at);
+            }
+            Standing::Muted(by) => {
+                self.muted = self.muted.into_iter().chain([(at, &**by)]).max_by_key(|(at, _)| *at);
+            }
+            standing @ (Standing::Due | Standing::Failed(_) | Standing::Cut) => {
+                let words = match standing {
+                    Standing::Cut => "cut from the message",
+                    _ if is_running => "not delivered",
+                    _ => "never delivered",
+                };
+                self.failed = self.failed.max(Some((outcome.lost_from.unwrap_or(at), words)));
+            }
+            Standing::NoIntegration => self.unsent = Some((until, "has no integration; last seen")),
+            Standing::Unflushed(_) => self.unsent = Some((until, "ended before its message")),
+            Standing::Open => self.unsent = Some((until, "still had it as firing; last seen")),
+            Standing::Unknown => {}
+        }
+    }
+
     fn has(&self, outcome: Outcome) -> bool {
         match outcome {
             Outcome::Notified => self.notified.is_some(),
@@ -137,7 +165,7 @@ pub async fn page(cx: &Context<'_>, alerts: &Alerts) -> Answer {
         return json(&serde_json::json!({ "ended": ended, "dropped": dropped, "gaps": gaps(&request.time, &history) }));
     }
 
-    let mut history = search.history(cx, Depth::Firings).await;
+    let mut history = search.history(cx, Depth::Outcomes).await;
     history.add_stored_silences(cx.stored_silences());
     let mut all = findings(cx.config, &history);
     all.retain(|finding| only.is_none_or(|outcome| finding.has(outcome)));
@@ -202,37 +230,37 @@ fn findings<'a>(config: &Config, history: &'a MergedHistory) -> Vec<Finding<'a>>
                 notified: None,
                 muted: mutes.map(|mute| (mute.last.min(history.until), &*mute.by)).max_by_key(|(last, _)| *last),
                 failed: None,
+                unsent: None,
             };
             all.push(finding);
         }
     }
     all.sort_unstable_by_key(|finding| (finding.fingerprint, finding.receiver));
 
-    for notified in &history.notifications {
-        for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
-            for alert in alerts {
-                let Some(finding) = find(&mut all, *alert, &notified.target.receiver) else { continue };
-                if notified.cut.contains(alert) {
-                    finding.failed = Some((notified.at, "cut from the message"));
-                } else {
-                    finding.notified = Some((notified.at, status));
-                }
+    for (&alert, timeline) in &history.alerts {
+        for firing in history.firings_from(timeline, history.from) {
+            for outcome in history.outcomes_of(timeline, firing) {
+                let Some(finding) = find(&mut all, alert, &outcome.record.receiver) else { continue };
+                finding.add(outcome, firing.is_running, firing.until(history.until).min(history.until));
             }
         }
     }
 
+    // An outcome is about a firing's first message. The events have the repeats and the "resolved".
+    for notified in &history.notifications {
+        for (alerts, status) in [(&notified.firing, Status::Firing), (&notified.resolved, Status::Resolved)] {
+            for alert in alerts.iter().filter(|alert| !notified.has_cut(**alert)) {
+                let Some(finding) = find(&mut all, *alert, &notified.target.receiver) else { continue };
+                finding.notified =
+                    finding.notified.into_iter().chain([(notified.at, status)]).max_by_key(|(at, _)| *at);
+            }
+        }
+    }
     for failure in history.failures.iter().filter(|failure| failure.delivered_at.is_none()) {
-        for alert in &failure.alerts {
+        for alert in failure.delivered_before.iter().filter(|alert| failure.resolved.binary_search(alert).is_ok()) {
             let Some(finding) = find(&mut all, *alert, &failure.target.receiver) else { continue };
             finding.failed =
                 finding.failed.max(story::loss(config, failure, *alert).map(|words| (failure.last, words)));
-        }
-    }
-
-    for lost in &history.never_delivered {
-        let Some(finding) = find(&mut all, lost.alert, &lost.target.receiver) else { continue };
-        if finding.failed.is_none_or(|(at, _)| at <= lost.at) {
-            finding.failed = Some((lost.at, "never delivered"));
         }
     }
 
@@ -274,7 +302,8 @@ fn row<'l>(cx: &Context<'_>, finding: &Finding<'l>, names: &Names<'l>, history: 
         .collect();
     outcomes.sort_unstable();
     if outcomes.is_empty() {
-        outcomes.push((finding.checked, "wait", "dim", "no message recorded; last seen"));
+        let (at, words) = finding.unsent.unwrap_or((finding.checked, "no message recorded; last seen"));
+        outcomes.push((at, "wait", "dim", words));
     }
 
     let tagged = |(at, icon, class, text)| tag(class, icon, html!("{} {}", text, cx.request.time.short(at)));
