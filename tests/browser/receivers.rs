@@ -137,6 +137,26 @@ receivers: [{{name: nobody}}, {{name: pager, webhook_configs: [{{url: 'http://{}
 }
 
 #[test]
+fn a_slow_integration_is_not_blamed_for_the_failure_of_another_of_its_kind() {
+    let (silent, hook) = (std::net::TcpListener::bind("127.0.0.1:0").unwrap(), Hook::start());
+    let dir = dir_with(&format!(
+        "
+route: {{receiver: nobody, group_wait: 0s, routes: [{{matchers: [alertname=DiskFull], receiver: pager}}]}}
+receivers: [{{name: nobody}}, {{name: pager, webhook_configs: [{{url: 'http://{}/'}}, {{url: '{}'}}]}}]",
+        silent.local_addr().unwrap(),
+        hook.url()
+    ));
+    let server = Server::start(dir.path(), &[]);
+    fire(&server);
+    hook.wait("the message", |received| (received.len() == 1).then_some(()));
+
+    let labels = json!({"alertname": "NotificationUndelivered", "receiver": "pager", "integration": "webhook"});
+    server.post_alerts(&json!([{"labels": labels, "annotations": {"cause": "webhook[1]: answered 500"}}]));
+    let page = see(&server, "/alerts", "NotificationUndelivered");
+    assert!(!page.contains("Not delivered to 1 receiver"), "{page}");
+}
+
+#[test]
 fn an_alert_that_fires_again_is_not_shown_as_notified() {
     let (pager, mail) = (Hook::start(), Hook::start());
     let dir = dir_with(&config(&pager, &mail));

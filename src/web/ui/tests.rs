@@ -12,6 +12,7 @@ mod names;
 mod rows;
 mod scopes;
 mod selection;
+mod series;
 mod sight;
 mod wall;
 mod why;

@@ -21,22 +21,22 @@ use crate::{
 const NEW: &str = "/silences/new?filter=alertname%3DA&comment=patching";
 
 /// The path and the fields of a form, ready to be sent.
-struct Filled(String, Vec<(String, String)>);
+pub(super) struct Filled(String, Vec<(String, String)>);
 
 impl Filled {
-    fn with(mut self, changes: &[(&str, &str)]) -> Self {
+    pub fn with(mut self, changes: &[(&str, &str)]) -> Self {
         for (name, value) in changes {
             set(&mut self.1, name, value);
         }
         self
     }
 
-    async fn send(&self, browser: &Browser) -> Reply {
+    pub async fn send(&self, browser: &Browser) -> Reply {
         browser.post(&self.0, &self.1).await
     }
 
     /// Sends the form twice, and returns the page that both answers lead to.
-    async fn send_twice(&self, browser: &Browser) -> String {
+    pub async fn send_twice(&self, browser: &Browser) -> String {
         let first = self.send(browser).await;
         let second = self.send(browser).await;
         assert_eq!((second.status, &second.location), (303, &first.location), "{}", second.text);
@@ -44,7 +44,7 @@ impl Filled {
     }
 }
 
-fn form_of(page: &str, mark: &str) -> Filled {
+pub(super) fn form_of(page: &str, mark: &str) -> Filled {
     let (action, fields) = fields(page, mark);
     Filled(resolved("/", &action), fields)
 }
@@ -53,12 +53,12 @@ async fn editor(browser: &Browser, path: &str) -> Filled {
     form_of(&browser.page(path).await, "id=\"ed\"").with(&[("author", "mira")])
 }
 
-async fn editor_of(browser: &Browser, silence: &Silence) -> Filled {
+pub(super) async fn editor_of(browser: &Browser, silence: &Silence) -> Filled {
     editor(browser, &format!("/silences/{}/edit", silence.id)).await
 }
 
 /// Returns what the first button with `text` on the page at `path` sends.
-async fn button(browser: &Browser, path: &str, text: &str) -> Filled {
+pub(super) async fn button(browser: &Browser, path: &str, text: &str) -> Filled {
     let page = browser.page(path).await;
     let tag = page.split_once(&format!(">{text}</button>")).unwrap().0.rsplit('<').next().unwrap();
     let token = attribute(page.split("id=\"act\"").nth(1).unwrap(), "value").unwrap();
@@ -68,32 +68,32 @@ async fn button(browser: &Browser, path: &str, text: &str) -> Filled {
     Filled(resolved(path, &attribute(tag, "formaction").unwrap()), fields)
 }
 
-fn undo(page: &str) -> Filled {
+pub(super) fn undo(page: &str) -> Filled {
     form_of(page, "method=\"post\" action")
 }
 
-fn unexpired(browser: &Browser) -> Vec<Arc<Silence>> {
+pub(super) fn unexpired(browser: &Browser) -> Vec<Arc<Silence>> {
     let all = browser.api.silences.query(&Query { expired: false, ..Query::default() });
     all.into_iter().map(|(silence, _)| silence).collect()
 }
 
 #[track_caller]
-fn only(browser: &Browser) -> Arc<Silence> {
+pub(super) fn only(browser: &Browser) -> Arc<Silence> {
     let [silence] = <[_; 1]>::try_from(unexpired(browser)).unwrap();
     silence
 }
 
-async fn create(browser: &Browser, changes: &[(&str, &str)]) {
+pub(super) async fn create(browser: &Browser, changes: &[(&str, &str)]) {
     let reply = editor(browser, NEW).await.with(changes).send(browser).await;
     assert_eq!(reply.status, 303, "{}", reply.text);
 }
 
-fn field(at: Time) -> String {
+pub(super) fn field(at: Time) -> String {
     at.format("%Y-%m-%dT%H:%M").to_string()
 }
 
 /// Returns 22:00 UTC of the day that is `days` after today.
-fn evening(browser: &Browser, days: i64) -> Time {
+pub(super) fn evening(browser: &Browser, days: i64) -> Time {
     (browser.api.clock.now() + TimeDelta::days(days)).date_naive().and_hms_opt(22, 0, 0).unwrap().and_utc()
 }
 
@@ -389,29 +389,6 @@ async fn end_finds_a_pending_silence_that_was_replaced_and_changed_again() {
 }
 
 #[tokio::test]
-async fn a_series_keeps_its_duration_if_the_clocks_change_in_its_first_window() {
-    for (start, length, times) in [
-        ("2036-03-29T23:00", "6h", "23:00-05:00"),
-        ("2036-03-29T23:00", "3h", "23:00-02:00"),
-        ("2036-10-25T23:00", "6h", "23:00-05:00"),
-    ] {
-        let browser = Browser::new();
-        create(&browser, &[("tz", "Europe/Berlin"), ("repeat", "weekly"), ("sa", start), ("for", length)]).await;
-        assert!(only(&browser).comment.contains(times), "{}", only(&browser).comment);
-    }
-}
-
-#[tokio::test]
-async fn an_ended_series_is_listed_without_its_schedule() {
-    let browser = Browser::new();
-    create(&browser, &[("repeat", "weekly"), ("sa", "2096-01-03T22:00")]).await;
-    browser.api.silences.expire(only(&browser).id.as_str(), &Default::default()).await.unwrap();
-
-    let page = browser.page("/silences?state=expired").await;
-    assert!(page.contains("patching") && !page.contains("EVERY!"), "{page}");
-}
-
-#[tokio::test]
 async fn a_later_page_of_silences_links_to_the_one_before() {
     let browser = Browser::new();
     for comment in ["first", "second"] {
@@ -533,19 +510,6 @@ async fn an_old_editor_follows_its_silence_to_a_new_id() {
     assert_eq!(browser.silences(State::Active), ["alertname=\"db-3\""]);
 }
 
-#[tokio::test(start_paused = true)]
-async fn an_edit_just_after_a_window_has_begun_leaves_one_series() {
-    let browser = Browser::of(simulated_api(CONFIG), &WebOptions::default(), "");
-    let now = || browser.api.clock.now();
-    create(&browser, &[("repeat", "daily"), ("sa", &field(now() + TimeDelta::minutes(5)))]).await;
-    let open = editor_of(&browser, &only(&browser)).await.with(&[("v", "B")]);
-
-    tokio::time::sleep((only(&browser).starts_at + TimeDelta::seconds(4) - now()).to_std().unwrap()).await;
-    assert_eq!(open.send(&browser).await.status, 409);
-    browser.api.silences.renew(now(), Vec::new);
-    assert_eq!(browser.silences(State::Pending), ["alertname=\"A\""]);
-}
-
 #[tokio::test]
 async fn a_copy_has_no_author_in_a_browser_that_remembers_none() {
     let browser = Browser::new();
@@ -556,18 +520,6 @@ async fn a_copy_has_no_author_in_a_browser_that_remembers_none() {
 
     let form = form_of(&browser.page(&format!("/silences/{}/edit", old.id)).await, "id=\"ed\"");
     assert!(form.1.contains(&("author".to_owned(), String::new())), "{:?}", form.1);
-}
-
-#[tokio::test]
-async fn a_series_keeps_the_typed_weekday_and_time() {
-    for (repeat, typed, first) in [("weekly", -2, 5), ("weekly", 20, 20), ("daily", 3, 3)] {
-        let browser = Browser::new();
-        create(&browser, &[("repeat", repeat), ("sa", &field(evening(&browser, typed))), ("d", "1h")]).await;
-
-        let start = evening(&browser, first);
-        assert_eq!((only(&browser).starts_at, only(&browser).ends_at), (start, start + TimeDelta::hours(1)));
-        assert!(only(&browser).comment.contains(" 22:00-23:00 UTC"));
-    }
 }
 
 #[tokio::test]
@@ -595,51 +547,6 @@ async fn the_morning_follows_the_start_and_an_end_typed_without_the_script_count
         create(&browser, &[&[("sa", "2096-01-03T22:00")], changes].concat()).await;
         assert_eq!(field(only(&browser).ends_at), end);
     }
-}
-
-#[tokio::test]
-async fn a_skipped_window_stays_skipped_through_end_and_undo() {
-    let browser = Browser::new();
-    create(&browser, &[("repeat", "daily"), ("sa", &field(evening(&browser, 1)))]).await;
-    button(&browser, "/silences", "Skip next").await.send_twice(&browser).await;
-
-    let end = browser.page(&format!("/silences/{}/expire", only(&browser).id)).await;
-    let ended = form_of(&end, "method=\"post\"").send_twice(&browser).await;
-    undo(&ended).send_twice(&browser).await;
-    assert_eq!(only(&browser).starts_at, evening(&browser, 2));
-}
-
-#[tokio::test]
-async fn the_running_window_of_a_series_is_edited_alone() {
-    let browser = Browser::new();
-    let start = field(browser.api.clock.now() - TimeDelta::hours(1));
-    create(&browser, &[("repeat", "weekly"), ("sa", &start), ("d", "8h")]).await;
-    let [running, next] = <[_; 2]>::try_from(unexpired(&browser)).unwrap();
-    assert_eq!(field(next.starts_at - TimeDelta::days(7)), start);
-
-    let page = browser.page(&format!("/silences/{}/edit", running.id)).await;
-    assert!(page.contains(">patching</textarea>") && page.contains(&format!("{}/edit", next.id)), "{page}");
-    assert!(!page.contains("name=\"repeat\""));
-
-    let daily = editor_of(&browser, &running).await.with(&[("repeat", "daily")]);
-    assert_eq!(daily.send(&browser).await.status, 422);
-    editor_of(&browser, &running).await.with(&[("comment", "late")]).send(&browser).await;
-    assert_eq!(&*unexpired(&browser)[0].comment, running.comment.replace("patching", "late"));
-    assert_eq!(unexpired(&browser)[1..], [next]);
-}
-
-#[tokio::test]
-async fn undoing_the_return_of_a_running_window_spares_its_series() {
-    let browser = Browser::new();
-    let start = field(browser.api.clock.now() - TimeDelta::hours(1));
-    create(&browser, &[("repeat", "weekly"), ("sa", &start), ("d", "8h")]).await;
-    let [running, next] = <[_; 2]>::try_from(unexpired(&browser)).unwrap();
-
-    let end = browser.page(&format!("/silences/{}/expire", running.id)).await;
-    let ended = form_of(&end, "method=\"post\"").send_twice(&browser).await;
-    let restored = undo(&ended).send_twice(&browser).await;
-    undo(&restored).send_twice(&browser).await;
-    assert_eq!(only(&browser), next);
 }
 
 #[tokio::test]
@@ -745,53 +652,6 @@ async fn an_annotation_that_would_be_lost_is_an_error() {
         };
         assert!(reply.text.contains(error) && unexpired(&browser).is_empty(), "{}", reply.text);
         assert!(pairs.iter().all(|(_, value)| reply.text.contains(&format!("name=\"av\" value=\"{value}\""))));
-    }
-}
-
-#[tokio::test]
-async fn a_recreated_series_has_the_typed_times_or_says_that_they_do_not_fit() {
-    for (schedule, moved) in [
-        ("tuesday 02:00-04:00 UTC", Some("EVERY! friday 22:00-23:30 UTC backup")),
-        ("day 02:00-04:00 UTC", Some("EVERY! day 22:00-23:30 UTC backup")),
-        ("tuesday 02:00-04:00 Asia/Tokyo", None),
-        ("saturday:sunday 02:00-04:00 UTC", None),
-    ] {
-        let browser = Browser::new();
-        let comment = format!("EVERY! {schedule} backup");
-        create(&browser, &[("comment", &comment), ("sa", "2096-01-01T00:00")]).await;
-        let old = only(&browser);
-        browser.api.silences.expire(old.id.as_str(), &Default::default()).await.unwrap();
-
-        let times = [("sa", "2096-01-06T22:00"), ("ea", "2096-01-06T23:30")];
-        let reply = editor_of(&browser, &old).await.with(&times).send(&browser).await;
-        match moved {
-            Some(moved) => assert_eq!(&*only(&browser).comment, moved),
-            None => assert!(reply.text.contains("These times do not fit") && unexpired(&browser).is_empty()),
-        }
-
-        assert_eq!(editor_of(&browser, &old).await.send(&browser).await.status, 303, "{schedule}");
-        let schedule_of = |silence: &Silence| Some(silence.schedule()?.0);
-        assert!(unexpired(&browser).iter().any(|new| schedule_of(new) == schedule_of(&old)), "{schedule}");
-    }
-}
-
-#[tokio::test]
-async fn a_running_window_says_that_it_repeats_and_its_hidden_prefix_is_not_searched() {
-    let browser = Browser::new();
-    create(&browser, &[("repeat", "daily")]).await;
-    let (next, running): (Vec<_>, Vec<_>) = unexpired(&browser).into_iter().partition(|it| it.schedule().is_some());
-
-    let end = format!("/silences/{}/expire", running[0].id);
-    for path in ["/silences", &format!("/silences/{}", running[0].id), &end] {
-        assert!(browser.page(path).await.contains("a window of the series <b>every day"), "{path}");
-    }
-    assert!(browser.page(&end).await.contains(&format!("{}/expire\">end its series", next[0].id)));
-    let both = format!("/silences/expire?id={}&id={}", running[0].id, next[0].id);
-    assert!(!browser.page(&both).await.contains("end its series"));
-
-    for (word, is_found) in [("EVERY!", false), ("patching", true)] {
-        let page = browser.page(&format!("/silences?state=pending&filter={word}")).await;
-        assert_eq!(page.contains("1 of 1 pending silence"), is_found, "{word}");
     }
 }
 
