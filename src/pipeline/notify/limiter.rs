@@ -9,7 +9,7 @@
 //! 1 + 1/2 + … + 1/k times what one may hold alone, which is 3.6 times for 20 lanes, and 5.9 times for 200.
 //!
 //! A message of more than half a share is *oversize*. No division could give each integration room for one, so those of
-//! one kind of integration take turns in a common lane.
+//! one kind of integration take turns in a common lane, whose attempts are divided only among such lanes.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -25,8 +25,6 @@ use crate::base::{durations::SLOT_WAIT_MAX, memory_plan::MemoryPlan};
 const RUNNING_USUAL: usize = 64;
 /// The number of attempts of a lane that is the only busy one, if there are enough file descriptors.
 const RUNNING_MAX: usize = 4096;
-/// An integration can keep a lane of each [`LaneKey`] busy.
-const LANES_PER_INTEGRATION: usize = 3;
 /// The memory of an attempt apart from its message: its task, and the buffers of its connection.
 const REQUEST_BYTES: usize = 32 << 10;
 /// What TLS adds to that. It was measured as 43 KiB with one small certificate, and servers send several.
@@ -114,6 +112,12 @@ struct Share {
     bytes: usize,
 }
 
+impl LaneKey {
+    fn is_oversize(&self) -> bool {
+        matches!(self, LaneKey::Oversize(_))
+    }
+}
+
 impl<J> Demand<'_, J> {
     fn slot_bytes(&self) -> usize {
         self.message_bytes + REQUEST_BYTES + if self.uses_tls { TLS_BYTES } else { 0 }
@@ -142,7 +146,7 @@ impl<J: Clone> AttemptLimiter<J> {
     /// Lets a job begin if nothing waits in its lane and there is room, and otherwise queues it.
     pub fn enter(&mut self, demand: &Demand<'_, J>, plan: MemoryPlan, now: Instant) -> Entered {
         let key = self.lane_for(demand, plan);
-        let share = self.share(&key, plan);
+        let share = self.share(&key, plan, demand.is_retry);
         let bytes = demand.slot_bytes();
 
         let lane = self.busy.entry(key.clone()).or_default();
@@ -156,8 +160,8 @@ impl<J: Clone> AttemptLimiter<J> {
 
     /// Takes the next job from the queues of the lane `key`, if there is room for the size with which it was queued.
     pub fn start_next(&mut self, key: &LaneKey, plan: MemoryPlan, now: Instant) -> Option<(J, Slot)> {
-        let (_, bytes) = *self.busy.get(key)?.next()?;
-        let share = self.share(key, plan);
+        let (bytes, is_retry) = self.busy.get(key)?.next()?;
+        let share = self.share(key, plan, is_retry);
 
         let lane = self.busy.get_mut(key)?;
         if !lane.has_room(bytes, lane.usual(share, now)) {
@@ -184,7 +188,7 @@ impl<J: Clone> AttemptLimiter<J> {
             return self.enter(demand, plan, now);
         }
 
-        let share = self.share(&key, plan);
+        let share = self.share(&key, plan, demand.is_retry);
         let lane = self.busy.entry(key.clone()).or_default();
         if lane.has_room(bytes, share) {
             return Entered::Running(self.occupy(key, bytes));
@@ -225,14 +229,20 @@ impl<J: Clone> AttemptLimiter<J> {
         let own = if demand.is_alarm { LaneKey::Alarms(integration) } else { LaneKey::Own(integration) };
 
         let bytes = demand.message_bytes;
-        let is_oversize = !demand.is_alarm && bytes > OVERSIZE_MIN && bytes > self.share(&own, plan).bytes / 2;
+        let is_oversize = !demand.is_alarm && bytes > OVERSIZE_MIN && bytes > self.share(&own, plan, false).bytes / 2;
         if is_oversize { LaneKey::Oversize(demand.integration.kind) } else { own }
     }
 
-    fn share(&self, key: &LaneKey, plan: MemoryPlan) -> Share {
-        let lanes = self.busy.len() + usize::from(!self.busy.contains_key(key));
-        let bytes = if matches!(key, LaneKey::Oversize(_)) { plan.messages() } else { plan.messages() / lanes };
-        Share { attempts: self.running_alone / lanes, bytes }
+    fn share(&self, key: &LaneKey, plan: MemoryPlan, is_retry: bool) -> Share {
+        let is_new = usize::from(!self.busy.contains_key(key));
+        if key.is_oversize() {
+            let lanes = self.busy.keys().filter(|key| key.is_oversize()).count() + is_new;
+            return Share { attempts: self.running_alone / lanes, bytes: plan.messages() };
+        }
+
+        // A retry may hang for ten minutes, also after its receiver has recovered, so half is kept for first attempts.
+        let parts = (self.busy.len() + is_new) * if is_retry { 2 } else { 1 };
+        Share { attempts: self.running_alone / parts, bytes: plan.messages() / parts }
     }
 
     fn occupy(&mut self, key: LaneKey, bytes: usize) -> Slot {
@@ -250,9 +260,10 @@ impl<J: Clone> AttemptLimiter<J> {
 fn running_alone(open_files_max: Option<u64>, integrations: usize) -> usize {
     let Some(open_files_max) = open_files_max else { return RUNNING_MAX };
 
-    let lanes = LANES_PER_INTEGRATION * integrations.max(1);
-    let series: f64 = (1..=lanes).map(|lane| 1.0 / lane as f64).sum();
-    ((open_files_max as f64 / 4.0 / series) as usize).min(RUNNING_MAX)
+    // An integration has two lanes of its own, and can keep an oversize one busy.
+    let series = |lanes: usize| (1..=lanes.max(1)).map(|lane| 1.0 / lane as f64).sum::<f64>();
+    let together = series(2 * integrations) + series(integrations);
+    ((open_files_max as f64 / 4.0 / together) as usize).min(RUNNING_MAX)
 }
 
 impl<J> Default for Lane<J> {
@@ -287,9 +298,11 @@ impl<J> Lane<J> {
         if demand.is_retry { &mut queue.retries } else { &mut queue.first_attempts }
     }
 
-    fn next(&self) -> Option<&(J, usize)> {
+    /// Returns the bytes of the job whose turn it is, and whether that is a retry.
+    fn next(&self) -> Option<(usize, bool)> {
         let queue = self.queues.front()?;
-        queue.first_attempts.front().or(queue.retries.front())
+        let (_, bytes) = queue.first_attempts.front().or(queue.retries.front())?;
+        Some((*bytes, queue.first_attempts.is_empty()))
     }
 
     /// Removes the [`Self::next`] job, and gives the turn to the next integration.

@@ -103,6 +103,28 @@ fn first_attempts_go_before_retries_and_an_idle_lane_is_forgotten() {
 }
 
 #[test]
+fn retries_that_hang_leave_room_for_a_first_attempt() {
+    let mut bench = Bench::new(Some(1024), 1);
+    for _ in 0..1000 {
+        bench.enter(0, KIB, false, true);
+    }
+    bench.now += SLOT_WAIT_MAX;
+    bench.start(&own(0));
+
+    bench.enter(0, KIB, false, false);
+    assert_eq!(Vec::from_iter(bench.start(&own(0)).into_iter().map(|(job, _)| job)), [1000]);
+}
+
+#[test]
+fn many_busy_integrations_do_not_narrow_the_lane_of_oversize_messages() {
+    let mut bench = Bench::new(Some(4096), 200);
+    for index in 0..200 {
+        bench.offer(index, 1, KIB);
+    }
+    assert_eq!((0..20).flat_map(|index| bench.offer(index, 1, 200 * KIB)).count(), 20);
+}
+
+#[test]
 fn oversize_messages_take_turns_and_delay_no_other_message() {
     let mut bench = Bench::new(None, 3);
     let huge = bench.offer(0, 3, 60 * MIB).remove(0);
@@ -220,14 +242,16 @@ fn at_every_step_a_job_waits_only_for_its_own_lane_and_the_kth_lane_holds_at_mos
 /// Checks the lane `key`, which is the `rank`-th oldest busy one, after it has begun all that it may.
 fn check_lane(limiter: &AttemptLimiter<usize>, key: &LaneKey, rank: usize, seed: u64) {
     let lane = &limiter.busy[key];
-    let bytes_of = |parts: usize| PLAN.messages() / if matches!(key, LaneKey::Oversize(_)) { 1 } else { parts };
+    // All integrations are of one kind, so there is one oversize lane.
+    let part = |whole: usize, parts: usize| if key.is_oversize() { whole } else { whole / parts };
+    let share = |parts: usize| (part(PLAN.messages(), parts), part(limiter.running_alone, parts));
 
-    let is_within_bound = lane.bytes <= bytes_of(rank) && lane.running <= limiter.running_alone / rank;
+    let is_within_bound = lane.bytes <= share(rank).0 && lane.running <= share(rank).1;
     assert!(lane.running == 1 || is_within_bound, "seed {seed}: {key:?} holds too much");
 
-    if let Some((_, bytes)) = lane.next() {
-        let lanes = limiter.busy.len();
-        let is_full = lane.bytes + bytes > bytes_of(lanes) || lane.running >= limiter.running_alone / lanes;
+    if let Some((bytes, is_retry)) = lane.next() {
+        let (most_bytes, most_attempts) = share(limiter.busy.len() * if is_retry { 2 } else { 1 });
+        let is_full = lane.bytes + bytes > most_bytes || lane.running >= most_attempts;
         assert!(lane.running > 0 && is_full, "seed {seed}: {key:?} waits although it has room");
     }
 }
