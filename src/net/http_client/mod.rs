@@ -30,6 +30,7 @@ mod socks;
 mod target;
 mod time_limits;
 mod tls;
+mod turns;
 mod unanswered;
 
 #[cfg(test)]
@@ -56,7 +57,7 @@ pub use proxy::ProxyEnvironment;
 pub use secret::{SecretError, read_any_text_file, read_pem_file, read_secret, read_secret_now, read_text_file};
 pub(crate) use target::{escape_path_and_query, is_valid_url};
 pub(crate) use time_limits::{DoublingTimeout, Step};
-pub use tls::client_config;
+pub use tls::{client_config, read_client_config};
 pub(crate) use unanswered::set_reset_on_close;
 
 /// The settings and dependencies that all HTTP clients of a process share.

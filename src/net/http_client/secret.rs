@@ -1,17 +1,9 @@
 //! Reads secrets and certificates from files. Nothing is cached, so if a caller reads a secret at each use, a change
 //! takes effect without a reload.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::path::{Path, PathBuf};
 
-use parking_lot::Mutex;
-use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
-
-use super::error::io_text;
+use super::{error::io_text, turns::in_turn};
 use crate::{
     base::{encoding, files},
     net::settings::{SecretSource, TextSource},
@@ -19,14 +11,6 @@ use crate::{
 
 /// The maximum size of a file with a secret, a key or a certificate bundle.
 const FILE_BYTES_MAX: u64 = 4 << 20;
-/// The number of reads of one file that run at once. If the file hangs, as on a lost network volume, a storm would
-/// otherwise take all threads of the blocking pool, which other receivers need for their files and for DNS.
-const READS_AT_ONCE: usize = 2;
-/// A read that hangs stops counting after this time, because the file may have been replaced by one that works.
-const READ_COUNTS_FOR: Duration = Duration::from_mins(1);
-
-/// The permits to read each file.
-static TURNS: Mutex<BTreeMap<PathBuf, Arc<Semaphore>>> = Mutex::new(BTreeMap::new());
 
 /// A file that should hold a secret cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -86,24 +70,9 @@ async fn on_blocking_thread(
     path: &Path,
     read: fn(&Path) -> Result<String, SecretError>,
 ) -> Result<String, SecretError> {
-    let turns = Arc::clone(TURNS.lock().entry(path.to_owned()).or_insert_with(|| Semaphore::new(READS_AT_ONCE).into()));
-    let turn = turns.acquire_owned().await;
-
-    // A task of its own keeps the turn even if the caller gives up.
     let owned = path.to_owned();
-    let reading = tokio::spawn(async move {
-        let mut reading = spawn_blocking(move || read(&owned));
-        let in_time = timeout(READ_COUNTS_FOR, &mut reading).await;
-        drop(turn);
-
-        match in_time {
-            Ok(outcome) => outcome,
-            Err(_) => reading.await,
-        }
-    });
-
     let interrupted = |_| Err(SecretError { path: path.to_owned(), reason: "interrupted".to_owned() });
-    reading.await.flatten().unwrap_or_else(interrupted)
+    in_turn(Some(path), move || read(&owned)).await.unwrap_or_else(interrupted)
 }
 
 /// The blocking form of [`read_text_file`].
@@ -156,30 +125,6 @@ mod tests {
         let path = dir.path().join("token");
         std::fs::write(&path, " s3cret \n").unwrap();
         assert_eq!(read_secret(&SecretSource::File(path)).await.unwrap(), "s3cret");
-    }
-
-    #[test]
-    fn a_file_that_hangs_leaves_threads_for_other_files() {
-        static VOLUME: parking_lot::RwLock<()> = parking_lot::RwLock::new(());
-        let read_from_volume = |_: &Path| {
-            drop(VOLUME.read());
-            Ok(String::new())
-        };
-
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_time().max_blocking_threads(READS_AT_ONCE + 1).build().unwrap();
-        let lost = VOLUME.write();
-        let storm: Vec<_> =
-            (0..20).map(|_| runtime.spawn(on_blocking_thread(Path::new("/hangs"), read_from_volume))).collect();
-
-        let other = runtime.block_on(async {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-            timeout(Duration::from_secs(10), on_blocking_thread(Path::new("/works"), |_| Ok("s".to_owned()))).await
-        });
-        drop(lost);
-
-        assert_eq!(other, Ok(Ok("s".to_owned())));
-        assert!(storm.into_iter().all(|read| runtime.block_on(read).unwrap().is_ok()));
     }
 
     #[tokio::test]

@@ -8,16 +8,19 @@
 use std::{
     collections::VecDeque,
     fmt,
+    path::Path,
     sync::{Arc, OnceLock},
 };
 
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
+use tokio::task::JoinError;
 
 use super::{
     ClientOptions,
     error::{ErrorKind, Failure, HttpConfigError},
     secret::{read_key, read_pem},
+    turns::in_turn,
 };
 use crate::net::{
     settings::{SecretSource, TextSource, TlsConfig, TlsVersion},
@@ -146,7 +149,7 @@ impl TlsSetup {
         }
 
         let setup = Arc::clone(self);
-        let refreshed = tokio::task::spawn_blocking(move || setup.refresh()).await;
+        let refreshed = in_turn(own_file(&self.settings), move || setup.refresh()).await;
         match refreshed {
             Ok(result) => result.map_err(|error| Failure::new(ErrorKind::Secret, error.to_string())),
             Err(_) => Err(Failure::new(ErrorKind::Secret, "interrupted while certificates were read")),
@@ -157,7 +160,7 @@ impl TlsSetup {
         if self.is_default() {
             return shared(self.http2).get().cloned();
         }
-        if self.has_files() {
+        if own_file(&self.settings).is_some() {
             return None;
         }
         self.lock().as_ref().map(|(_, now)| now.clone())
@@ -193,12 +196,25 @@ impl TlsSetup {
     fn is_default(&self) -> bool {
         self.settings == TlsConfig { server_name: self.settings.server_name.clone(), ..TlsConfig::default() }
     }
+}
 
-    fn has_files(&self) -> bool {
-        matches!(self.settings.ca, Some(TextSource::File(_)))
-            || matches!(self.settings.cert, Some(TextSource::File(_)))
-            || matches!(self.settings.key, Some(SecretSource::File(_)))
+/// Returns the file of `settings` that other receivers are least likely to share, if it names any.
+fn own_file(settings: &TlsConfig) -> Option<&Path> {
+    match (&settings.key, &settings.cert, &settings.ca) {
+        (Some(SecretSource::File(path)), ..)
+        | (_, Some(TextSource::File(path)), _)
+        | (.., Some(TextSource::File(path))) => Some(path),
+        _ => None,
     }
+}
+
+/// Calls [`client_config`] on the blocking pool.
+///
+/// # Errors
+/// The runtime stops.
+pub async fn read_client_config(settings: &TlsConfig) -> Result<Result<Arc<tls::Client>, HttpConfigError>, JoinError> {
+    let owned = settings.clone();
+    in_turn(own_file(settings), move || client_config(&owned)).await
 }
 
 /// Builds a TLS client from `settings` and the current contents of its files, for protocols other than HTTP. The caller
