@@ -161,6 +161,9 @@ pub(super) fn print(report: &Report, period: &PeriodArgs, form: Output, out: &mu
     for section in &report.untold.untold_sections {
         writeln!(out, "\n{}:\n- {}", section.heading(), section.texts(shown).join("\n- "))?;
     }
+    if report.untold.untold_sections.is_empty() && !report.untold.untold_lines.is_empty() {
+        writeln!(out, "\nNot delivered, held back or not known:\n- {}", report.untold.untold_lines.join("\n- "))?;
+    }
     if report.receivers.is_empty() {
         writeln!(out, "\nNobody was notified.")?;
     } else {

@@ -91,12 +91,17 @@ impl Decisions {
         }
     }
 
-    /// Sets the function that finds an alert's receivers for the records of its firings. The notes so far are routed by
-    /// the former one.
+    /// Sets the function that finds an alert's receivers for the records of its firings.
     pub fn set_routes(&self, routes: RoutesOf) {
         if let Some(inner) = &self.0 {
-            inner.record_firings(|_| Vec::new());
             *inner.routes.lock() = Some(routes);
+        }
+    }
+
+    /// Routes the notes of firings that wait for the writer. This may wait for the disk.
+    pub fn route_notes(&self) {
+        if let Some(inner) = &self.0 {
+            inner.record_firings(|_| Vec::new());
         }
     }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::{AlertTimeline, Firing, MergedHistory};
+use super::{AlertTimeline, Firing, MergedHistory, Notified};
 use crate::{
     alert::Fingerprint,
     base::{
@@ -112,7 +112,13 @@ impl AlertTimeline {
         } else {
             // The named firing may be one that was not asked for.
             let has_it = |it: &Firing| it.end.is_none() || named - it.last_seen <= NETWORK_DELAY;
-            later - usize::from(self.firings[..later].last().is_some_and(has_it))..later
+            // Or it was sent by a node that is gone, just before the others learned of it.
+            let is_next = |it: &Firing| it.learned - named <= NETWORK_DELAY;
+            if self.firings[..later].last().is_some_and(has_it) {
+                later - 1..later
+            } else {
+                later..later + usize::from(self.firings.get(later).is_some_and(is_next))
+            }
         };
 
         for index in indices {
@@ -130,6 +136,16 @@ impl AlertTimeline {
             index
         });
         self.outcomes[index].add(record, firing, has_start);
+    }
+
+    fn lacks_record_of(&self, firing: usize, sent: &Notified) -> bool {
+        let key = (self.firings[firing].start, &*sent.target.receiver, Some(&sent.target.integration));
+        let known = self.all_outcomes_of(&self.firings[firing]).iter().find(|it| it.key() == key);
+        known.is_none_or(|it| match it.standing() {
+            Standing::Unknown => true,
+            Standing::Logged => !sent.is_recorded_by_peer,
+            _ => !it.is_final,
+        })
     }
 
     fn all_outcomes_of(&self, firing: &Firing) -> &[JoinedOutcome] {
@@ -173,15 +189,13 @@ impl MergedHistory {
         firing.is_recorded && firing.end.is_some_and(|end| end <= firing.learned) && self.has_start_of(firing)
     }
 
-    /// Lets the recorded messages speak for the firings without any outcome, such as those from before an upgrade.
+    /// Lets the recorded messages speak where no record of their sender is left, as for those from before an upgrade.
     pub(super) fn add_outcomes_of_messages(&mut self) {
         let mut found: Vec<(Fingerprint, usize, Arc<FiringOutcome>)> = Vec::new();
         for (sent, &alert) in self.notifications.iter().flat_map(|it| it.firing.iter().map(move |alert| (it, alert))) {
             let Some(timeline) = self.alerts.get(&alert) else { continue };
             let index = timeline.firings.partition_point(|it| it.start <= sent.at).checked_sub(1);
-            let Some(index) = index.filter(|it| timeline.all_outcomes_of(&timeline.firings[*it]).is_empty()) else {
-                continue;
-            };
+            let Some(index) = index.filter(|it| timeline.lacks_record_of(*it, sent)) else { continue };
 
             let record = FiringOutcome {
                 receiver: Arc::clone(&sent.target.receiver),

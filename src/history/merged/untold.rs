@@ -382,7 +382,7 @@ impl<'w, 'h> Wording<'w, 'h> {
         match told.first() {
             None => String::new(),
             Some(to) if told.len() == same.len() => format!("; the fallback {} was told", word(to)),
-            Some(to) => format!("; the fallback {} was told of {}", word(to), told.len()),
+            Some(to) => format!("; the fallback {} was told of at least {}", word(to), told.len()),
         }
     }
 
