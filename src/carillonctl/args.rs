@@ -280,9 +280,9 @@ pub struct DrillArgs {
     /// Fail for duplicates too. A node that is killed during its request causes one.
     #[arg(long = "fail-on", value_name = "FAULT")]
     pub fail_on: Option<DrillFailOn>,
-    /// The URL of each node. dns+http://NAME:9093 stands for all addresses of a name, such as a headless Service, and
-    /// follows them as they change.
-    #[arg(value_name = "URL", required = true)]
+    /// The URL of each node; by default those of --alertmanager.url. dns+http://NAME:9093 stands for all addresses of a
+    /// name, such as a headless Service, and follows them as they change.
+    #[arg(value_name = "URL")]
     pub urls: Vec<String>,
 }
 

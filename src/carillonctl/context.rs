@@ -37,6 +37,15 @@ impl Context {
         Ok(server)
     }
 
+    /// Returns the URLs for a command that asks every node: its `arguments`, or else those of `--alertmanager.url`.
+    pub fn node_urls<'a>(&'a self, arguments: &'a [String]) -> Result<&'a [String], CtlError> {
+        let urls = if arguments.is_empty() { self.globals.urls.as_slice() } else { arguments };
+        if urls.is_empty() {
+            return Err(CtlError::NoUrl);
+        }
+        Ok(urls)
+    }
+
     pub fn load_options(&self) -> LoadOptions {
         LoadOptions {
             mode: self.mode,

@@ -195,6 +195,32 @@ fn invalid_flags_or_an_unreachable_node_give_exit_code_2() {
 }
 
 #[test]
+fn the_settings_name_the_nodes_unless_the_command_line_does() {
+    let site = Site::start(|config| config);
+    let up = format!("http://{}", site.server.address);
+    let down = format!("http://127.0.0.1:{}", free_ports(1)[0]);
+    let folder = site.dir.path().join(".config/amtool");
+    fs::create_dir_all(&folder).unwrap();
+    let start = |settings: &str, arguments: &[String]| {
+        fs::write(folder.join("config.yml"), format!("alertmanager.urls: [{settings}]")).unwrap();
+        let mut command = Command::new("env");
+        command.arg(format!("HOME={}", site.dir.path().display())).arg(CARILLONCTL);
+        Drill::start_by(&mut command, site.port, &[], arguments)
+    };
+
+    let mut without_nodes = start("", &[]);
+    assert_eq!(without_nodes.exit_code(), 2);
+    assert!(without_nodes.errors().contains("--alertmanager.url not provided"));
+
+    let both = format!("'{up}', '{down}'");
+    let mut with_both = start(&both, &[]);
+    assert_eq!(with_both.exit_code(), 2);
+    assert!(with_both.errors().contains("a node cannot be checked") && with_both.errors().contains(&down));
+
+    start(&both, &[up]).wait_until_it_says(PROBED);
+}
+
+#[test]
 fn only_the_probe_is_posted_if_the_webhook_leads_elsewhere() {
     let site = Site::start(|config| config);
     let mut drill = Drill::start(free_ports(1)[0], &["--max-delay=1s"], &[format!("http://{}", site.server.address)]);

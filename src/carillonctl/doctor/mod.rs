@@ -36,11 +36,7 @@ const LATER_ANSWER_LIMIT: Duration = Duration::from_secs(5);
 /// # Errors
 /// No URL is given, or problems were found (and printed).
 pub async fn run(args: &DoctorArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
-    let urls = if args.urls.is_empty() { &context.globals.urls } else { &args.urls };
-    if urls.is_empty() {
-        return Err(CtlError::NoUrl);
-    }
-
+    let urls = context.node_urls(&args.urls)?;
     let servers = urls.iter().map(|url| Server::at(url, &context.globals)).collect::<Result<Vec<_>, _>>()?;
     let asked = ask_all(&servers, args.receiver.as_deref(), context).await;
     let problems = examine::problems(&asked);

@@ -79,11 +79,12 @@ const FAIR_GROUP_INTERVAL: Duration = Duration::from_mins(1);
 pub async fn run(args: &DrillArgs, context: &Context, out: &mut dyn Write) -> Result<(), CtlError> {
     check_range("--duration", args.duration, DURATION_MIN, DURATION_MAX)?;
     check_range("--max-delay", args.max_delay, MAX_DELAY_MIN, MAX_DELAY_MAX)?;
+    let urls = context.node_urls(&args.urls)?;
     let (listener, webhook) = listen(&args.listen).await?;
 
     let run = Run::new(script::last_number(args.duration), &context.clock, &Random::system());
     let mut record = Record::new(Timers::NONE, args.max_delay);
-    let nodes = DrillNodes::new(&args.urls, &mut record, &run, context).await?;
+    let nodes = DrillNodes::new(urls, &mut record, &run, context).await?;
     let script = Script::new(args.duration);
     let mut drill =
         Drill { run: &run, record, nodes, script, webhook, live: Live::new(), troubles: Troubles::default() };
