@@ -4,6 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "the real programs run in real time")]
 
 mod amtool;
+mod calendar;
 mod compatibility;
 mod config_files;
 mod ctl;
