@@ -2,3 +2,5 @@
 basic_auth:
   username: carillonctl
   password_file: /root/.config/prometheus/carillonctl-password
+tls_config:
+  ca_file: /root/.config/prometheus/carillon-ca.crt

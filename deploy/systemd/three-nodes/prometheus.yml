@@ -4,6 +4,9 @@ alerting:
   alertmanagers:
     - static_configs:
         - targets: ["192.168.10.11:9093", "192.168.10.12:9093", "192.168.10.13:9093"]
+      scheme: https
+      tls_config:
+        ca_file: /etc/prometheus/carillon-ca.crt
       basic_auth:
         username: prometheus
         password_file: /etc/prometheus/carillon-password
@@ -15,6 +18,9 @@ scrape_configs:
   - job_name: alertmanager
     static_configs:
       - targets: ["192.168.10.11:9093", "192.168.10.12:9093", "192.168.10.13:9093"]
+    scheme: https
+    tls_config:
+      ca_file: /etc/prometheus/carillon-ca.crt
     basic_auth:
       username: prometheus
       password_file: /etc/prometheus/carillon-password

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
+
 use super::{deploy, loads, options, output, read, texts, tool, yaml};
 
 pub const FILES: &[&str] = &[
@@ -102,8 +104,24 @@ fn the_three_machines_are_the_same_for_nodes_prometheus_and_carillonctl() {
         assert_eq!(targets.iter().map(host).collect::<Vec<_>>(), hosts);
     }
 
-    let urls: Vec<String> = hosts.iter().map(|host| format!("http://{host}:9093")).collect();
+    let urls: Vec<String> = hosts.iter().map(|host| format!("https://{host}:9093")).collect();
     assert_eq!(yaml("systemd/three-nodes/amtool.yml")["alertmanager.urls"], urls.join(" "));
+}
+
+#[test]
+fn the_three_machines_and_their_clients_use_tls() {
+    let web = yaml("systemd/three-nodes/web.yml");
+    assert_eq!(web["tls_server_config"]["cert_file"], "web.crt");
+    assert!(flags("systemd/three-nodes/carillon.env").iter().any(|flag| flag.starts_with("--web.external-url=https:")));
+
+    let prometheus = yaml("systemd/three-nodes/prometheus.yml");
+    for client in [&prometheus["alerting"]["alertmanagers"][0], &prometheus["scrape_configs"][0]] {
+        assert_eq!(client["scheme"], "https");
+        assert_eq!(client["tls_config"], json!({"ca_file": "/etc/prometheus/carillon-ca.crt"}));
+    }
+
+    let login = yaml("systemd/three-nodes/carillonctl-login.yml");
+    assert_eq!(login["tls_config"], json!({"ca_file": "/root/.config/prometheus/carillon-ca.crt"}));
 }
 
 #[test]
