@@ -7,7 +7,7 @@ inputs:
 runs:
   using: composite
   steps:
-    - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
+    - uses: Swatinem/rust-cache@d1527c8f67ef9af357290475d4af4b0fab8f12e0 # v2.9.3
       with:
         cache-targets: ${{ inputs.build }}
         # The container's toolchain is in Cargo's folder of programs.

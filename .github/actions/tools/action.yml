@@ -9,6 +9,6 @@ runs:
         apt-get update -qq
         apt-get install -y -qq --no-install-recommends python3-pip iproute2
         rustup component add clippy rustfmt
-    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+    - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
       with:
         init-shell: none
