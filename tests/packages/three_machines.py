@@ -16,6 +16,7 @@ MAIL_SERVER = "192.168.10.1"
 DUPLICATE_WINDOW_SECONDS = 20
 NETWORKS = pathlib.Path("/run/netns")
 ALICES_PASSWORD = "alices-secret"
+PROMETHEUS_FILES = ["alerts.yml", "carillon-ca.crt", "prometheus-password", "prometheus.yml"]
 
 
 class Webhooks(HttpMock):
@@ -52,6 +53,11 @@ def mail_server(folder: pathlib.Path) -> SmtpMock:
     return SmtpMock({"starttls": True, "auth": ["PLAIN"], "users": {"alerts@example.org": "secret"}}, host=MAIL_SERVER, tls=tls)
 
 
+def copy_folder(name: str, source: System, target: System) -> None:
+    """In place of `scp -rp`."""
+    target.run("base64 -d | tar -C ~ -x", stdin=source.run(f"tar -C ~ -c {name} | base64"))
+
+
 def follow_guide(machines: list[System], prometheus: System, mail: SmtpMock, hooks: HttpMock) -> None:
     for number, machine in enumerate(machines, start=1):
         machine.run(f"""hostname am-{number}; echo {MAIL_SERVER} smtp.example.org >> /etc/hosts
@@ -60,33 +66,48 @@ def follow_guide(machines: list[System], prometheus: System, mail: SmtpMock, hoo
 
     first = machines[0]
     answers = f"secret\n{hooks.url}/fallback\n{hooks.url}/heartbeat\n" + f"{ALICES_PASSWORD}\n" * 2
-    first.run("cd /usr/share/doc/carillon\n" + manual(GUIDE, "openssl rand"), stdin=answers)
+    steps = [manual(GUIDE, text) for text in ("openssl rand", "openssl req", "mv prometheus.yml")]
+    first.run("\n".join(["cd /usr/share/doc/carillon", *steps]), stdin=answers)
     first.run(f"sed -i s/:587/:{mail.port}/ ~/carillon/alertmanager.yml")
-    folder = first.run("tar -C ~ -c carillon | base64")
-    for machine in *machines[1:], prometheus:
-        machine.run("base64 -d | tar -C ~ -x", stdin=folder)
+    copy_folder("carillon-prometheus", first, prometheus)
+    for machine in machines[1:]:
+        copy_folder("carillon", first, machine)
 
     for machine in machines:
         machine.run(manual(GUIDE, "systemctl restart"))
     wait_for("doctor finds no problem", lambda: first.attempt(manual(GUIDE, "doctor")).returncode == 0)
 
-    prometheus.run("cat ~/carillon/prometheus.yml > /etc/prometheus/prometheus.yml")
+    prometheus.run("cat ~/carillon-prometheus/prometheus.yml > /etc/prometheus/prometheus.yml")
     prometheus.run(manual(GUIDE, "reload prometheus"))
     first.run(manual(GUIDE, "TestMail"))
 
 
+def check_and_delete_folders(machines: list[System], prometheus: System) -> None:
+    """Prometheus's machine has only its own files, and no secret is open to other users."""
+    assert prometheus.run("ls ~/carillon-prometheus").split() == PROMETHEUS_FILES
+    for machine in *machines, prometheus:
+        assert machine.run("find ~ -type f -perm /o+r ! -name '.*'") == ""
+        machine.run("rm -rf ~/carillon ~/carillon-prometheus")
+
+
 def check_guards(machines: list[System]) -> None:
-    """Each node has started once, has its machine's name, and demands a login. No secret is open to other users."""
+    """Each node has started once, has its machine's name, and demands TLS and a login. No secret is open to other users."""
     for number, machine in enumerate(machines, start=1):
         assert machine.run("journalctl -o cat -u carillon | grep -c '^Started carillon'") == "1\n"
         machine.run("systemctl is-enabled carillon")
-        machine.run("curl -s localhost:9093/api/v2/status", "Unauthorized")
-        status = json.loads(machine.run(f"curl -fsSu alice:{ALICES_PASSWORD} localhost:9093/api/v2/status"))
+        address, login = f"192.168.10.1{number}:9093", f"-u alice:{ALICES_PASSWORD}"
+        assert machine.attempt(f"curl -f {login} http://{address}/api/v2/status").returncode != 0
+
+        # As a browser opens the link of a mail.
+        curl = (f"curl -sS --cacert ~/.config/prometheus/carillon-ca.crt --connect-to ::{address} "
+                "https://alerts.example.org:9093/api/v2/status")
+        machine.run(curl, "Unauthorized")
+        status = json.loads(machine.run(f"{curl} -f {login}"))
         assert status["cluster"]["name"] == f"am-{number}", status["cluster"]
         assert machine.run("find /etc/alertmanager ~ -type f -perm /o+r ! -name '.*'") == ""
 
-    report = json.loads(machines[0].run("carillonctl cluster doctor -o json"))
-    assert len(report["nodes"]) == 3 and not report["problems"] and not report["missingSafeguards"], report
+        report = json.loads(machine.run("carillonctl cluster doctor -o json"))
+        assert len(report["nodes"]) == 3 and not report["problems"] and not report["missingSafeguards"], report
 
 
 def check_prometheus(prometheus: System, hooks: HttpMock) -> None:
@@ -114,17 +135,37 @@ def check_notifications(first: System, mail: SmtpMock, hooks: HttpMock) -> None:
         return [request.body for request in hooks.log.all() if request.path == "/fallback"]
 
     wait_for("the test mail and the fallback's message arrive", lambda: mails() and fallbacks())
-    first.run("carillonctl --alertmanager.url=http://localhost:9093 alert add KilledNode")
+    first.run("carillonctl --alertmanager.url=https://192.168.10.11:9093 alert add KilledNode")
     first.run("sleep 25; systemctl kill --signal=KILL carillon")
     wait_for("the second mail arrives", lambda: len(mails()) > 1)
     time.sleep(DUPLICATE_WINDOW_SECONDS)
 
     test, killed = mails()
-    assert b"[FIRING:1] TestMail" in test and b"alerts.example.org" in test and b"[FIRING:1] KilledNode" in killed
+    assert b"[FIRING:1] TestMail" in test and b"https://alerts.example.org" in test and b"[FIRING:1] KilledNode" in killed
     (alarm,) = fallbacks()
     assert b"FallbackTest" in alarm
     first.run("systemctl show -P NRestarts carillon", "1")
     first.run("carillonctl cluster doctor")
+
+
+def check_restore(machines: list[System]) -> None:
+    """All nodes lose their state, and the manual's backup and restore on the last one bring a silence back to each."""
+    *others, last = machines
+    silence = last.run("carillonctl --alertmanager.url=https://192.168.10.13:9093 silence add Noisy --comment=test").strip()
+    last.run("systemctl restart carillon")
+    last.run(manual("operate.md", "cp -p"))
+
+    for machine in machines:
+        machine.run(manual("operate.md", "alertmanager.old"))
+    last.run(manual("operate.md", "install -o"))
+    # The guide says to leave out the address.
+    last.run(manual("operate.md", "silence query").replace("--alertmanager.url=http://localhost:9093", ""), silence)
+
+    for machine in others:
+        machine.run("systemctl start carillon")
+    wait_for("doctor finds no problem", lambda: last.attempt("carillonctl cluster doctor").returncode == 0)
+    for number in 1, 2:
+        last.run(f"carillonctl --alertmanager.url=https://192.168.10.1{number}:9093 silence query", silence)
 
 
 def three_machines(system: System) -> None:
@@ -142,9 +183,11 @@ def three_machines(system: System) -> None:
 
         try:
             follow_guide(machines, system, mail, hooks)
+            check_and_delete_folders(machines, system)
             check_prometheus(system, hooks)
             check_guards(machines)
             check_notifications(machines[0], mail, hooks)
+            check_restore(machines)
         except AssertionError:
             print(*(machine.run("journalctl -n 25 -o cat -u carillon") for machine in machines), sep="\n")
             raise
