@@ -22,7 +22,7 @@ const GRACE: Ms = 2 * MINUTE;
 const HOLD: Ms = 17 * MINUTE;
 
 /// A request that hangs is given up after so long at the latest.
-const HANG_MAX: Ms = 10 * MINUTE;
+pub const HANG_MAX: Ms = 10 * MINUTE;
 
 /// Whether something belongs into an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -260,7 +260,8 @@ impl<'c> Truth<'c> {
     pub fn known_flushes(&self, firing: &Firing, receiver: &str) -> Vec<Ms> {
         let life = &self.course.life;
         let hangs = self.hangs(receiver).into_iter().map(|span| span.from);
-        let upsets = hangs.chain(self.fault.map(|fault| fault.down.from)).chain(life.moved.map(|moved| moved.at));
+        let moved = life.moved.filter(|moved| moved.name == firing.alert.name).map(|moved| moved.at);
+        let upsets = hangs.chain(self.fault.map(|fault| fault.down.from)).chain(moved);
         let undisturbed = Span::new(0, upsets.fold(self.now, Ms::min)).within(life.routed(firing.alert, receiver));
         let held = firing.held_without_break().within(undisturbed).widened(-TURNS);
 

@@ -284,7 +284,8 @@ impl Truth<'_> {
         let was_retried = was_routed && !self.errors(to, firing.start.saturating_sub(RETRIES)..firing.end).is_empty();
 
         let wait = format!("within group_wait ({} s)", self.route(firing.end).group_wait / SECOND);
-        let names_timer = reason.contains(&wait) || reason.contains("within group_interval");
+        let interval = format!("within group_interval ({} min)", GROUP_INTERVAL / (60 * SECOND));
+        let names_timer = reason.contains(&wait) || reason.contains(&interval);
         let only_timers = self.flushes(firing).is_empty() && self.is_routed(to, firing.end) && names_timer;
         let has_no_integration = |at: Ms| self.route(at).receiver == to.0 && self.file(at).receivers[to.0].is_empty();
 

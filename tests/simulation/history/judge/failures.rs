@@ -10,7 +10,7 @@ use crate::history::{
     alerts::RECEIVERS,
     receivers::{Request, error_text},
     span::{self, Span},
-    truth::{Belongs, TOLERANCE, Truth},
+    truth::{Belongs, HANG_MAX, TOLERANCE, Truth},
 };
 
 /// A line that stands for one series of attempts.
@@ -49,7 +49,8 @@ pub fn check(truth: &Truth<'_>, lines: &[Line<'_>], verdict: &mut Verdict<'_>) {
         let (single, folded): (Vec<_>, Vec<_>) = failed.partition(|line| line.count == 1);
         let all = Vec::from_iter(single.into_iter().map(Series::of));
         // The receiver does not learn when a node gives up a request that hangs.
-        let hangs = truth.hangs(receiver);
+        let hanging = truth.requests.iter().filter(|it| it.receiver == receiver && it.hangs());
+        let hangs = Vec::from_iter(hanging.map(|it| Span::new(it.at, it.at + HANG_MAX).widened(TOLERANCE)));
         let answered = all.iter().filter(|series| !hangs.iter().any(|span| span.meets(series.during)));
         answered.for_each(|series| check_series(truth, receiver, series, verdict));
 

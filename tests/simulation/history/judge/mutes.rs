@@ -70,10 +70,11 @@ fn causes(truth: &Truth<'_>, line: &Line<'_>, alert: Alert) -> Vec<Cover> {
 
 /// The time in which the flush of one end of a line may lie. At an edge of the period, it may lie beyond. A retry
 /// leaves out what its flush found muted.
-fn flush_of(truth: &Truth<'_>, at: Span) -> Span {
+fn flush_of(truth: &Truth<'_>, line: &Line<'_>, at: Span) -> Span {
     let is_clipped = at.from <= truth.period.from + TOLERANCE
         || truth.question.until.is_some_and(|until| (at.until - until).abs() <= TOLERANCE);
-    let is_after_hang = RECEIVERS.into_iter().flat_map(|receiver| truth.hangs(receiver)).any(|span| span.meets(at));
+    let receivers = RECEIVERS.into_iter().filter(|receiver| line.may_be_for(receiver));
+    let is_after_hang = receivers.flat_map(|receiver| truth.hangs(receiver)).any(|span| span.meets(at));
     let is_retry = is_after_hang
         || truth.requests.iter().any(|retry| {
             let before = Span::new(retry.at - 2 * MINUTE, retry.at - 1);
@@ -90,11 +91,11 @@ fn is_true(truth: &Truth<'_>, line: &Line<'_>) -> bool {
     let was_muted = |alert: Alert, at: Span| {
         truth.question.filter.matches(alert)
             && truth.firings_of(alert).any(|firing| firing.held.widened(TURNS).meets(at))
-            && causes(truth, line, alert).iter().any(|cover| cover.possible.meets(flush_of(truth, at)))
+            && causes(truth, line, alert).iter().any(|cover| cover.possible.meets(flush_of(truth, line, at)))
     };
     let is_cover = |name: &str| {
         let mut covers = line.alerts.iter().flat_map(|alert| causes(truth, line, *alert));
-        covers.any(|cover| cover.name == name && cover.possible.meets(flush_of(truth, lasts(line))))
+        covers.any(|cover| cover.name == name && cover.possible.meets(flush_of(truth, line, lasts(line))))
     };
 
     truth.period.widened(TOLERANCE).has_all_of(Span::new(line.at, line.last().unwrap_or(line.at)))
