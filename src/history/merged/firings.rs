@@ -90,9 +90,10 @@ pub fn join(pieces: &[Piece]) -> Vec<Firing> {
 
 /// Returns the earliest time before `since` from which on other records may correct `pieces`. A node that was away
 /// learns of an end late, and then as it was last posted. It also forgets that an alert has expired since its start.
+/// And only the record of the start has a receiver that a reload has taken the firing from.
 pub fn doubtful_from(pieces: &[Piece], since: Time) -> Option<Time> {
     let doubtful_from = |piece: Piece| match piece.stage {
-        _ if piece.learned - piece.start > TimeDelta::minutes(1) => Some(piece.start),
+        _ if !piece.is_chosen || piece.learned - piece.start > TimeDelta::minutes(1) => Some(piece.start),
         FiringStage::Heard(_) | FiringStage::Expired(_) | FiringStage::Vanished => Some(piece.last_post),
         _ => None,
     };
