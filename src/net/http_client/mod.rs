@@ -20,7 +20,6 @@ mod dial;
 mod dry_run;
 mod error;
 mod hop;
-mod jwt;
 mod lenient_heads;
 mod oauth2;
 mod pool;
@@ -30,7 +29,6 @@ mod socks;
 mod target;
 mod time_limits;
 mod tls;
-mod turns;
 mod unanswered;
 
 #[cfg(test)]

@@ -19,8 +19,7 @@ use tokio::task::JoinError;
 use super::{
     ClientOptions,
     error::{ErrorKind, Failure, HttpConfigError},
-    secret::{read_key, read_pem},
-    turns::in_turn,
+    secret::{in_turn, read_key, read_pem},
 };
 use crate::net::{
     settings::{SecretSource, TextSource, TlsConfig, TlsVersion},

@@ -63,7 +63,7 @@ pub struct Demand<'a, J> {
 
 /// The room of one running attempt. It has to be given back with [`AttemptLimiter::leave`].
 #[derive(Debug)]
-pub struct Slot {
+pub struct AttemptSlot {
     pub lane: LaneKey,
     bytes: usize,
 }
@@ -71,7 +71,7 @@ pub struct Slot {
 /// What has become of a job that wants to begin.
 #[derive(Debug)]
 pub enum Entered {
-    Running(Slot),
+    Running(AttemptSlot),
     /// The job waits in this lane.
     Queued(LaneKey),
 }
@@ -91,7 +91,7 @@ struct Lane<J> {
     running: usize,
     bytes: usize,
     /// The integrations that wait, in the order of their turns. Only an oversize lane has several.
-    queues: VecDeque<Queue<J>>,
+    queues: VecDeque<WaitingJobs<J>>,
     has_queue_since: Option<Instant>,
     /// The time that [`AttemptLimiter::plan_look`] has last returned.
     look_at: Option<Instant>,
@@ -99,7 +99,7 @@ struct Lane<J> {
 
 /// The waiting jobs of one integration, each with the bytes of its slot. There is at least one.
 #[derive(Debug)]
-struct Queue<J> {
+struct WaitingJobs<J> {
     integration: IntegrationKey,
     first_attempts: VecDeque<(J, usize)>,
     retries: VecDeque<(J, usize)>,
@@ -159,7 +159,7 @@ impl<J: Clone> AttemptLimiter<J> {
     }
 
     /// Takes the next job from the queues of the lane `key`, if there is room for the size with which it was queued.
-    pub fn start_next(&mut self, key: &LaneKey, plan: MemoryPlan, now: Instant) -> Option<(J, Slot)> {
+    pub fn start_next(&mut self, key: &LaneKey, plan: MemoryPlan, now: Instant) -> Option<(J, AttemptSlot)> {
         let (bytes, is_retry) = self.busy.get(key)?.next()?;
         let share = self.share(key, plan, is_retry);
 
@@ -173,13 +173,13 @@ impl<J: Clone> AttemptLimiter<J> {
 
     /// Adapts the `slot` that [`Self::start_next`] has returned to what its job needs after the wait. If the group
     /// has grown and fits no longer, it is the next of its integration.
-    pub fn confirm(&mut self, slot: Slot, demand: &Demand<'_, J>, plan: MemoryPlan, now: Instant) -> Entered {
+    pub fn confirm(&mut self, slot: AttemptSlot, demand: &Demand<'_, J>, plan: MemoryPlan, now: Instant) -> Entered {
         let bytes = demand.slot_bytes();
         if bytes <= slot.bytes
             && let Some(lane) = self.busy.get_mut(&slot.lane)
         {
             lane.bytes -= slot.bytes - bytes;
-            return Entered::Running(Slot { bytes, ..slot });
+            return Entered::Running(AttemptSlot { bytes, ..slot });
         }
 
         self.leave(&slot);
@@ -199,7 +199,7 @@ impl<J: Clone> AttemptLimiter<J> {
     }
 
     /// Gives back the room of an attempt. The caller then has to call [`Self::start_next`] for its lane.
-    pub fn leave(&mut self, slot: &Slot) {
+    pub fn leave(&mut self, slot: &AttemptSlot) {
         let Some(lane) = self.busy.get_mut(&slot.lane) else { return };
         lane.running -= 1;
         lane.bytes -= slot.bytes;
@@ -245,13 +245,13 @@ impl<J: Clone> AttemptLimiter<J> {
         Share { attempts: self.running_alone / parts, bytes: plan.messages() / parts }
     }
 
-    fn occupy(&mut self, key: LaneKey, bytes: usize) -> Slot {
+    fn occupy(&mut self, key: LaneKey, bytes: usize) -> AttemptSlot {
         if let Some(lane) = self.busy.get_mut(&key) {
             lane.running += 1;
             lane.bytes += bytes;
             self.running += 1;
         }
-        Slot { lane: key, bytes }
+        AttemptSlot { lane: key, bytes }
     }
 }
 
@@ -290,7 +290,11 @@ impl<J> Lane<J> {
         let known = self.queues.iter().position(|queue| queue.integration == *demand.integration);
         let index = known.unwrap_or_else(|| {
             let integration = demand.integration.clone();
-            self.queues.push_back(Queue { integration, first_attempts: VecDeque::new(), retries: VecDeque::new() });
+            self.queues.push_back(WaitingJobs {
+                integration,
+                first_attempts: VecDeque::new(),
+                retries: VecDeque::new(),
+            });
             self.queues.len() - 1
         });
 

@@ -39,17 +39,17 @@ impl Bench {
     }
 
     /// Offers `count` first attempts to the integration `index`, and returns the slots of those that begin at once.
-    fn offer(&mut self, index: usize, count: usize, bytes: usize) -> Vec<Slot> {
+    fn offer(&mut self, index: usize, count: usize, bytes: usize) -> Vec<AttemptSlot> {
         let slot = |entered| if let Entered::Running(slot) = entered { Some(slot) } else { None };
         (0..count).filter_map(|_| slot(self.enter(index, bytes, false, false))).collect()
     }
 
-    fn start(&mut self, lane: &LaneKey) -> Vec<(usize, Slot)> {
+    fn start(&mut self, lane: &LaneKey) -> Vec<(usize, AttemptSlot)> {
         std::iter::from_fn(|| self.limiter.start_next(lane, PLAN, self.now)).collect()
     }
 
     /// Ends the attempt in `slot`, then each that follows it, and returns their jobs.
-    fn one_by_one(&mut self, mut slot: Slot) -> Vec<usize> {
+    fn one_by_one(&mut self, mut slot: AttemptSlot) -> Vec<usize> {
         let mut jobs = Vec::new();
         loop {
             self.limiter.leave(&slot);
@@ -161,7 +161,7 @@ fn a_group_that_has_grown_in_the_queue_keeps_its_turn_and_counts_with_its_new_si
     assert_eq!((again, slot.bytes), (job, 15 * MIB + REQUEST_BYTES));
 
     let entered = bench.limiter.confirm(slot, &demand(&key, &job, 50 * MIB), PLAN, bench.now);
-    assert!(matches!(entered, Entered::Running(Slot { lane: LaneKey::Oversize(_), .. })));
+    assert!(matches!(entered, Entered::Running(AttemptSlot { lane: LaneKey::Oversize(_), .. })));
 }
 
 #[test]
@@ -209,7 +209,7 @@ fn at_every_step_a_job_waits_only_for_its_own_lane_and_the_kth_lane_holds_at_mos
 
         let mut bench = Bench::new([None, Some(1024), Some(4096)][below(3)], ends_in_hundred.len());
         let mut integration_of = Vec::new();
-        let mut running: Vec<(usize, Slot)> = Vec::new();
+        let mut running: Vec<(usize, AttemptSlot)> = Vec::new();
         let mut oldest_first: Vec<LaneKey> = Vec::new();
 
         for _ in 0..60 {
@@ -226,7 +226,7 @@ fn at_every_step_a_job_waits_only_for_its_own_lane_and_the_kth_lane_holds_at_mos
                 }
             }
 
-            let has_ended = |(job, _): &mut (usize, Slot)| below(100) < ends_in_hundred[integration_of[*job]];
+            let has_ended = |(job, _): &mut (usize, AttemptSlot)| below(100) < ends_in_hundred[integration_of[*job]];
             running.extract_if(.., has_ended).for_each(|(_, slot)| bench.limiter.leave(&slot));
             oldest_first.retain(|lane| bench.limiter.busy.contains_key(lane));
 

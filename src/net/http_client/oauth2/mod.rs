@@ -4,6 +4,8 @@
 //! A token server wants the client's secret either in a Basic header or in the form. The header is tried first, and
 //! what worked is remembered. Only one request at a time fetches a token, and the others wait for it.
 
+mod jwt;
+
 use std::{fmt, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -18,7 +20,6 @@ use super::{
     Client, ClientOptions, Request, Response,
     auth::sensitive,
     error::{ErrorKind, Failure, HttpConfigError},
-    jwt,
     secret::{read_secret, read_signing_key},
 };
 use crate::{

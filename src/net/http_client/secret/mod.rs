@@ -1,9 +1,12 @@
 //! Reads secrets and certificates from files. Nothing is cached, so if a caller reads a secret at each use, a change
 //! takes effect without a reload.
 
+mod turns;
+
 use std::path::{Path, PathBuf};
 
-use super::{error::io_text, turns::in_turn};
+pub(super) use self::turns::in_turn;
+use super::error::io_text;
 use crate::{
     base::{encoding, files},
     net::settings::{SecretSource, TextSource},
