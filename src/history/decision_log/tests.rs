@@ -401,14 +401,14 @@ async fn a_damaged_file_loses_only_its_damaged_part() {
         assert_eq!(node.all().await, want, "{index}");
     }
 
-    // The file is truncated in its last block, and the node appends to it after a restart.
+    // The file is truncated in its last block, so the node begins another one after a restart.
     node.disk.set_file(&name, whole[..whole.len() - 5].to_vec());
     let node = node.restarted();
     node.notify("d");
     assert_eq!(node.all().await, ["notified d", "notified b", "notified a"]);
 
     node.disk.set_file(&name, vec![0xCA; 100_000]);
-    assert_eq!(node.restarted().all().await, [""; 0]);
+    assert_eq!(node.restarted().all().await, ["notified d"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -779,6 +779,7 @@ async fn each_kind_of_outcome_is_read_as_it_was_written() {
     };
     let written = Vec::from_iter(standings.into_iter().zip(scopes).map(shared));
     node.decisions.record_outcomes(written.clone());
+    node.pass(5).await;
 
     let mut read = Vec::new();
     let keep = |record| {

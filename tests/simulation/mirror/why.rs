@@ -114,9 +114,10 @@ fn check(mut life: Life) -> Vec<Finding> {
         let truth =
             Truth { life: &life, timeline: &timeline, model: &models[0], deliveries: &deliveries, alert, labels, end };
         let answer: Value = serde_json::from_str(&answers[alert]).unwrap_or_default();
-        let outcomes = answer["firings"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let mut outcomes = answer["firings"].as_array().cloned().unwrap_or_default();
+        outcomes.retain(|entry| entry["receiver"].is_string());
 
-        let all = truth.judge_outcomes(outcomes).into_iter().chain(truth.judge_forecast(&pages[alert]));
+        let all = truth.judge_outcomes(&outcomes).into_iter().chain(truth.judge_forecast(&pages[alert]));
         findings.extend(all.map(|finding| finding.map_err(|mistake| truth.story(&mistake))));
     }
     findings

@@ -54,7 +54,7 @@ use crate::{
     go::text::{format_api_time, parse_time},
     history::{
         decision_log::{Cursor, HistoryPermit, Query, Reader},
-        merged::{Depth, MergedHistory},
+        merged::{Depth, Firing, MergedHistory},
     },
     pipeline::dispatch::{Dispatcher, IntegrationStatus},
     state::alert_store::Alerts,
@@ -178,7 +178,7 @@ pub async fn page(
 
     let page = WhyPage::of(&explanation, &paths, decisions, &log_query, may_test);
     if request.query.text("format") == Some("json") {
-        json(&page.as_text(&labels, &outcomes))
+        json(&page.as_text(&labels, record.newest_firings(), &outcomes))
     } else {
         render(StatusCode::OK, &page)
     }
@@ -311,7 +311,7 @@ impl WhyPage {
     }
 
     /// Returns the page's content as JSON with plain texts, for `carillonctl why`.
-    fn as_text(&self, labels: &Labels, outcomes: &[WordedOutcome]) -> serde_json::Value {
+    fn as_text(&self, labels: &Labels, firings: &[Firing], outcomes: &[WordedOutcome]) -> serde_json::Value {
         let text = |html: &Html| html.text().trim().to_owned();
         let texts = |all: &[Html]| all.iter().map(text).collect::<Vec<_>>();
 
@@ -334,11 +334,19 @@ impl WhyPage {
                 "reason": outcome.result.as_ref().err().map(text),
             })
         };
+        let entries = |firing: &Firing| {
+            let mut all = Vec::from_iter(outcomes.iter().filter(|it| it.firing == *firing).map(outcome));
+            if all.is_empty() && !firing.is_running {
+                let (start, end) = (format_api_time(firing.start), firing.end.map(format_api_time));
+                all.push(json!({ "startsAt": start, "endsAt": end, "reason": "no outcome is recorded" }));
+            }
+            all
+        };
 
         json!({
             "labels": labels,
             "shadow": self.layout.shadow.is_some(),
-            "firings": outcomes.iter().map(outcome).collect::<Vec<_>>(),
+            "firings": firings.iter().flat_map(entries).collect::<Vec<_>>(),
             "state": self.state.as_ref().map(text),
             "verdict": text(&self.verdict.title),
             "texts": texts(&self.verdict.texts),

@@ -96,11 +96,14 @@ pub struct Record<'a> {
 }
 
 impl Record<'_> {
+    pub fn newest_firings(&self) -> &[Firing] {
+        let firings = &self.timeline.firings;
+        &firings[firings.len().saturating_sub(FIRINGS_MAX)..]
+    }
+
     /// Returns the known outcome of each firing for each integration, oldest first.
     pub fn outcomes(&self) -> Vec<WordedOutcome> {
-        let firings = &self.timeline.firings;
-        let newest = &firings[firings.len().saturating_sub(FIRINGS_MAX)..];
-        newest.iter().flat_map(|firing| self.outcomes_of(firing)).collect()
+        self.newest_firings().iter().flat_map(|firing| self.outcomes_of(firing)).collect()
     }
 
     pub fn outcomes_of(&self, firing: &Firing) -> Vec<WordedOutcome> {

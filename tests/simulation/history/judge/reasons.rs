@@ -38,7 +38,7 @@ pub fn check(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
     }
 
     let outcomes = list(&body["firings"]);
-    for outcome in outcomes {
+    for outcome in outcomes.iter().filter(|entry| entry["receiver"].is_string()) {
         let mut firings = truth.firings_of(alert).filter(|firing| has_times(truth, firing, outcome));
         if !firings.any(|firing| is_true(truth, firing, outcome)) {
             verdict.wrong(Harm::WrongReason, format_args!("{outcome}"));
