@@ -77,7 +77,9 @@ def follow_guide(machines: list[System], prometheus: System, mail: SmtpMock, hoo
         machine.run(manual(GUIDE, "systemctl restart"))
     wait_for("doctor finds no problem", lambda: first.attempt(manual(GUIDE, "doctor")).returncode == 0)
 
-    prometheus.run("cat ~/carillon-prometheus/prometheus.yml > /etc/prometheus/prometheus.yml")
+    # Debian's interval. With the default of 1m, an alert from before Prometheus has found the nodes is resent after 2m.
+    settings = "global: {evaluation_interval: 15s}\n" + prometheus.run("cat ~/carillon-prometheus/prometheus.yml")
+    prometheus.write("/etc/prometheus/prometheus.yml", settings)
     prometheus.run(manual(GUIDE, "reload prometheus"))
     first.run(manual(GUIDE, "TestMail"))
 
