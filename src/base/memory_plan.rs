@@ -144,8 +144,8 @@ mod tests {
     const PROGRAM: usize = 8 * MIB;
     /// The decision logs that are being read for one answer of the history.
     const LOG_READING: usize = 16 * MIB;
-    /// The three queues of the decision log, while the disk hangs.
-    const DECISION_QUEUES: usize = 16 * MIB;
+    /// The queues of the decision log and the notes of firings, while the disk hangs.
+    const DECISION_QUEUES: usize = 34 * MIB;
     const IDLE_CONNECTION: usize = 25 * KIB;
     const HANGING_INTEGRATIONS: usize = 20;
 
