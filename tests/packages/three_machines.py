@@ -160,8 +160,7 @@ def check_restore(machines: list[System]) -> None:
     for machine in machines:
         machine.run(manual("operate.md", "alertmanager.old"))
     last.run(manual("operate.md", "install -o"))
-    # The guide says to leave out the address.
-    last.run(manual("operate.md", "silence query").replace("--alertmanager.url=http://localhost:9093", ""), silence)
+    last.run(manual("operate.md", "silence query"), silence)
 
     for machine in others:
         machine.run("systemctl start carillon")
