@@ -4,8 +4,6 @@
 //! times overlap are one firing, and the one with the latest post says how it has ended. So a node that has missed
 //! posts, and took the alert for expired or for still firing, is overruled by one that has not.
 
-use chrono::TimeDelta;
-
 use super::Firing;
 use crate::{
     base::{
@@ -90,10 +88,11 @@ pub fn join(pieces: &[Piece]) -> Vec<Firing> {
 
 /// Returns the earliest time before `since` from which on other records may correct `pieces`. A node that was away
 /// learns of an end late, and then as it was last posted. It also forgets that an alert has expired since its start.
-/// And only the record of the start has a receiver that a reload has taken the firing from.
+/// A pair's firing has several records, of which the first may lie before `since`. And only the record of the start has a
+/// receiver that a reload has taken the firing from.
 pub fn doubtful_from(pieces: &[Piece], since: Time) -> Option<Time> {
     let doubtful_from = |piece: Piece| match piece.stage {
-        _ if !piece.is_chosen || piece.learned - piece.start > TimeDelta::minutes(1) => Some(piece.start),
+        _ if !piece.is_chosen || piece.learned - piece.start > NETWORK_DELAY => Some(piece.start),
         FiringStage::Heard(_) | FiringStage::Expired(_) | FiringStage::Vanished => Some(piece.last_post),
         _ => None,
     };

@@ -24,7 +24,7 @@ pub(crate) struct Account {
     /// Whether no flush can change the account while the firing lasts.
     pub is_settled: bool,
     pub held: Held,
-    /// The first flush that found the firing due, or the last that muted it.
+    /// The first flush that found the firing due, the last that muted it, or the first [`Mark::Requested`].
     pub held_at: Time,
     /// The cause of [`Held::Muted`].
     pub muted: Option<Arc<Muted>>,
@@ -43,10 +43,12 @@ pub(crate) enum Held {
     Due,
 }
 
-/// The standings that are recorded at once, in their order.
+/// How far the firing has got at one integration. All from [`Mark::Open`] on are recorded at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     None,
+    /// A request has taken it along before any flush saw it, as a retry does.
+    Requested,
     Open,
     Failed,
     Logged,
@@ -75,6 +77,11 @@ impl Account {
 
     pub fn mark(&self, integration: usize) -> Mark {
         self.marks.get(integration).copied().unwrap_or(Mark::None)
+    }
+
+    /// Whether a request with the firing may be on its way.
+    pub fn is_due(&self) -> bool {
+        self.held == Held::Due || (self.held == Held::Unflushed && self.marks.contains(&Mark::Requested))
     }
 
     /// Sets the mark of an `integration`, of which the receiver has `count`.

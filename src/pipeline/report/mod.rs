@@ -110,6 +110,7 @@ impl Reporter {
         let counters = &target.integration.counters;
         count_episode(target, request);
         counters.requests.inc();
+        self.outcomes.request(target, request);
 
         // The event is built now, because the group may change while the request is in flight.
         let event = self.events.notification_event(target, content);

@@ -96,6 +96,16 @@ impl<'a> Books<'a> {
         account.is_settled |= self.logs.is_empty();
     }
 
+    /// Notes that a request to the integration `index` begins with the firing of `account`.
+    pub fn request_begins(&self, account: &mut Account, index: usize) {
+        if account.held == Held::Unflushed && account.mark(index) == Mark::None {
+            if !account.is_due() {
+                account.held_at = self.now;
+            }
+            account.set_mark(index, Mark::Requested, self.logs.len());
+        }
+    }
+
     /// Notes that a request from `requested_at`, which had `member` as firing, has ended with `standing`.
     pub fn request_ended(
         &mut self,
@@ -105,12 +115,6 @@ impl<'a> Books<'a> {
         requested_at: Time,
         at: Time,
     ) {
-        // A firing that began during the request was not in it.
-        let requested = requested_at.timestamp_micros();
-        if member.account.is_outdated(&member.entry) && member.entry.firing_mark() <= requested {
-            self.begin_next(member);
-        }
-
         let mark = match standing {
             Standing::Sent => Mark::Sent,
             Standing::Cut => Mark::Cut,
@@ -118,7 +122,8 @@ impl<'a> Books<'a> {
         };
         let before = member.account.mark(index);
         let is_only_a_repeat = || mark == Mark::Failed && self.still_open(index, member.hash).is_some();
-        if requested < member.account.firing {
+        // A firing that began during the request was not in it.
+        if requested_at.timestamp_micros() < member.account.firing {
             if !is_only_a_repeat() {
                 let name = FiringName { alert: member.entry.fingerprint(), at: requested_at };
                 self.add(name, index, standing.clone(), at, Scope::Message { is_first: true });
@@ -137,8 +142,8 @@ impl<'a> Books<'a> {
         }
 
         for index in self.indices() {
-            if matches!(member.account.mark(index), Mark::None | Mark::Failed) {
-                let (standing, at) = self.lack(&member.account, goes_on);
+            if matches!(member.account.mark(index), Mark::None | Mark::Requested | Mark::Failed) {
+                let (standing, at) = self.lack(&member.account, index, goes_on);
                 self.add(name_of(member), index, standing, at, scope(index));
             }
         }
@@ -148,7 +153,7 @@ impl<'a> Books<'a> {
     pub fn tell(&mut self, member: &Member) {
         for index in self.indices().filter(|_| member.account.is_open) {
             let (standing, at) = match member.account.mark(index) {
-                Mark::None | Mark::Failed => self.lack(&member.account, false),
+                Mark::None | Mark::Requested | Mark::Failed => self.lack(&member.account, index, false),
                 Mark::Open => (Standing::Open, self.now),
                 Mark::Logged => (Standing::Logged, self.now),
                 Mark::Cut => (Standing::Cut, self.now),
@@ -163,12 +168,13 @@ impl<'a> Books<'a> {
         0..self.logs.len().max(1)
     }
 
-    /// Returns why an integration lacks the firing of `account`, with the time of that.
-    fn lack(&self, account: &Account, goes_on: bool) -> (Standing, Time) {
+    /// Returns why the integration `index` lacks the firing of `account`, with the time of that.
+    fn lack(&self, account: &Account, index: usize, goes_on: bool) -> (Standing, Time) {
         match (account.held, &account.muted) {
             _ if self.logs.is_empty() => (Standing::NoIntegration, self.now),
             (Held::Muted, Some(by)) => (Standing::Muted(Arc::clone(by)), account.held_at),
             (Held::Due, _) => (Standing::Due, account.held_at),
+            (Held::Unflushed, _) if account.mark(index) == Mark::Requested => (Standing::Due, account.held_at),
             (Held::Unflushed, _) if account.is_from_start && !goes_on => (Standing::Unflushed(self.timer), self.now),
             _ => (Standing::Unknown, self.now),
         }

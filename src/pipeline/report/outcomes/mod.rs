@@ -17,12 +17,13 @@ use crate::{
     base::clock::Clock,
     history::decision_log::{Decisions, Scope, SharedOutcome, Standing},
     pipeline::{
-        delivery::attempt::{Outcome, Record},
+        delivery::attempt::{Outcome, Record, Request},
         grouping::{
             account::Held,
             group::{Group, GroupState},
             logs::IntegrationEntry,
             members::Member,
+            target::Target,
         },
         parts::DispatcherParts,
         routing::{
@@ -96,6 +97,27 @@ impl OutcomeWriter {
         self.decisions.record_outcomes(books.take());
     }
 
+    /// Notes that `request` begins. A retry has the alerts as they are now, so it can have firings that no flush has seen.
+    pub fn request(&self, target: &Target, request: &Request) {
+        if !self.decisions.takes_outcomes() {
+            return;
+        }
+
+        let state = &mut *target.group.lock();
+        let is_unseen = |member: &Member| {
+            let account = &member.account;
+            account.is_outdated(&member.entry) || (account.is_open && account.held == Held::Unflushed)
+        };
+        let Some(index) = index_of(state, target).filter(|_| state.members.iter().any(is_unseen)) else { return };
+
+        self.visit(&target.group, state, |books, member| {
+            if is_unseen(member) && has_as_firing(request, member) {
+                books.catch_up(member, false);
+                books.request_begins(&mut member.account, index);
+            }
+        });
+    }
+
     /// Notes how an attempt has ended for the firings in its request. If a peer has sent them, the log says so.
     pub fn attempt(&self, record: &Record<'_>) {
         if !self.decisions.takes_outcomes() || matches!(record.outcome, Outcome::Wait(_) | Outcome::Abandoned) {
@@ -104,8 +126,7 @@ impl OutcomeWriter {
 
         let target = &record.attempt.target;
         let state = &mut *target.group.lock();
-        let is_target = |it: &Arc<IntegrationInfo>| it.integration_key == target.integration.integration_key;
-        let Some(index) = state.route.integrations.iter().position(is_target) else { return };
+        let Some(index) = index_of(state, target) else { return };
 
         let Some(request) = &record.attempt.request else {
             if matches!(record.outcome, Outcome::NotDue(_)) {
@@ -123,8 +144,7 @@ impl OutcomeWriter {
         };
 
         self.visit(&target.group, state, |books, member| {
-            let hash = &member.hash;
-            if request.alerts.binary_search(hash).is_ok() && request.resolved.binary_search(hash).is_err() {
+            if has_as_firing(request, member) {
                 let is_cut = cut.binary_search(&member.entry.fingerprint()).is_ok();
                 let standing = if is_cut { &Standing::Cut } else { &standing };
                 books.request_ended(member, index, standing, request.requested_at, at);
@@ -156,7 +176,7 @@ impl OutcomeWriter {
             let (entry, now) = (Arc::clone(&member.entry), books.now);
             let fires = !entry.resolved_at(now);
             // A request with the firing may be on its way, and no account would learn how it ends.
-            if reloaded.is_some() && member.account.held == Held::Due {
+            if reloaded.is_some() && member.account.is_due() {
                 member.account.held = Held::Passed;
             }
 
@@ -207,6 +227,14 @@ impl OutcomeWriter {
             self.decisions.record_outcomes(books.take());
         }
     }
+}
+
+fn index_of(state: &GroupState, target: &Target) -> Option<usize> {
+    state.route.integrations.iter().position(|it| it.integration_key == target.integration.integration_key)
+}
+
+fn has_as_firing(request: &Request, member: &Member) -> bool {
+    request.alerts.binary_search(&member.hash).is_ok() && request.resolved.binary_search(&member.hash).is_err()
 }
 
 fn has_open_account(member: &Member) -> bool {
