@@ -21,7 +21,7 @@ use tokio::{
 const READS_AT_ONCE: usize = 2;
 /// A read that hangs gives up its turn after this time, because the file may have been replaced by one that works. Its
 /// thread is lost, so the time doubles with each round of such reads.
-const TURN: Duration = Duration::from_mins(1);
+const TURN: Duration = Duration::from_secs(2);
 const DOUBLINGS_MAX: usize = 10;
 
 static FILES: Mutex<BTreeMap<PathBuf, Arc<Reads>>> = Mutex::new(BTreeMap::new());
