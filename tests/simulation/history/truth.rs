@@ -260,7 +260,8 @@ impl<'c> Truth<'c> {
     pub fn known_flushes(&self, firing: &Firing, receiver: &str) -> Vec<Ms> {
         let life = &self.course.life;
         let hangs = self.hangs(receiver).into_iter().map(|span| span.from);
-        let moved = life.moved.filter(|moved| moved.name == firing.alert.name).map(|moved| moved.at);
+        // A reload flushes each group that has news, outside its schedule.
+        let moved = life.moved.map(|moved| moved.at);
         let upsets = hangs.chain(self.fault.map(|fault| fault.down.from)).chain(moved);
         let undisturbed = Span::new(0, upsets.fold(self.now, Ms::min)).within(life.routed(firing.alert, receiver));
         let held = firing.held_without_break().within(undisturbed).widened(-TURNS);
@@ -346,8 +347,9 @@ impl<'c> Truth<'c> {
 
         // A receiver that still has the firing before as open needs no message, and no cause would be true.
         for receiver in self.receivers(firing.alert).into_iter().filter(|receiver| *receiver != NOBODY) {
-            let earlier =
-                self.requests.iter().filter(|it| it.receiver == receiver && it.at <= firing.held.from + TURNS);
+            // A firing that was over when it was posted can itself cause the "resolved" of the one before.
+            let until = firing.held.from + if firing.was_never_held() { 0 } else { TURNS };
+            let earlier = self.requests.iter().filter(|it| it.receiver == receiver && it.at <= until);
             let mentions =
                 earlier.filter(|it| it.is_accepted()).filter_map(|it| Some((it.at, it.mention(firing.alert)?)));
             let mut sent = mentions.filter(|(_, mention)| !mention.is_cut || self.may_lack);

@@ -126,11 +126,13 @@ pub fn judge(course: &Course, round: &Round) -> Vec<Finding> {
 fn timeline(truth: &Truth<'_>, verdict: &mut Verdict<'_>) {
     let lines = Line::all_of(&truth.answer.body);
     firings::check(truth, &lines, verdict);
-    if truth.lists_all() {
-        notifications::check(truth, &lines, verdict);
-        failures::check(truth, &lines, verdict);
-        mutes::check(truth, &lines, verdict);
-    }
+    // The events of a large group may lack alerts, but none may be false.
+    let may_lack = verdict.may_lack;
+    verdict.may_lack |= !truth.lists_all();
+    notifications::check(truth, &lines, verdict);
+    failures::check(truth, &lines, verdict);
+    mutes::check(truth, &lines, verdict);
+    verdict.may_lack = may_lack;
     reloads(truth, &lines, verdict);
     summary::check(truth, verdict);
     untold::check(truth, verdict);

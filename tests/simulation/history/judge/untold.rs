@@ -221,7 +221,7 @@ pub fn causes(truth: &Truth<'_>, firing: &Firing, receiver: &str) -> Vec<&'stati
     // A cut alert counts as notified, so it is not sent again if it fires anew before a flush has seen its end.
     let is_cut = |request: &Request| request.mention(firing.alert).is_some_and(|it| it.is_cut && it.fires);
     let was_cut = requests().any(|it| is_cut(it) && truth.was_in(firing, it))
-        || requests().rfind(|it| it.at <= firing.held.from).is_some_and(is_cut);
+        || requests().rfind(|it| it.at <= firing.held.from && it.mention(firing.alert).is_some()).is_some_and(is_cut);
 
     let others = [
         ("no integration", receiver == NOBODY),
