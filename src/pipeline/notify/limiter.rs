@@ -31,6 +31,8 @@ const REQUEST_BYTES: usize = 32 << 10;
 const TLS_BYTES: usize = 56 << 10;
 /// A message of at most this many bytes is never oversize.
 const OVERSIZE_MIN: usize = 96 << 10;
+/// An oversize lane runs this many times fewer attempts than another, since few of its messages fit anyway.
+const OVERSIZE_PARTS: usize = 4;
 
 /// Identifies one integration of one receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -237,7 +239,7 @@ impl<J: Clone> AttemptLimiter<J> {
         let is_new = usize::from(!self.busy.contains_key(key));
         if key.is_oversize() {
             let lanes = self.busy.keys().filter(|key| key.is_oversize()).count() + is_new;
-            return Share { attempts: self.running_alone / lanes, bytes: plan.messages() };
+            return Share { attempts: self.running_alone / OVERSIZE_PARTS / lanes, bytes: plan.messages() };
         }
 
         // A retry may hang for ten minutes, also after its receiver has recovered, so half is kept for first attempts.
@@ -262,7 +264,7 @@ fn running_alone(open_files_max: Option<u64>, integrations: usize) -> usize {
 
     // An integration has two lanes of its own, and can keep an oversize one busy.
     let series = |lanes: usize| (1..=lanes.max(1)).map(|lane| 1.0 / lane as f64).sum::<f64>();
-    let together = series(2 * integrations) + series(integrations);
+    let together = series(2 * integrations) + series(integrations) / OVERSIZE_PARTS as f64;
     ((open_files_max as f64 / 4.0 / together) as usize).min(RUNNING_MAX)
 }
 

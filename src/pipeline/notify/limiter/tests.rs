@@ -243,8 +243,10 @@ fn at_every_step_a_job_waits_only_for_its_own_lane_and_the_kth_lane_holds_at_mos
 fn check_lane(limiter: &AttemptLimiter<usize>, key: &LaneKey, rank: usize, seed: u64) {
     let lane = &limiter.busy[key];
     // All integrations are of one kind, so there is one oversize lane.
-    let part = |whole: usize, parts: usize| if key.is_oversize() { whole } else { whole / parts };
-    let share = |parts: usize| (part(PLAN.messages(), parts), part(limiter.running_alone, parts));
+    let share = |parts: usize| {
+        let (bytes_parts, attempts_parts) = if key.is_oversize() { (1, OVERSIZE_PARTS) } else { (parts, parts) };
+        (PLAN.messages() / bytes_parts, limiter.running_alone / attempts_parts)
+    };
 
     let is_within_bound = lane.bytes <= share(rank).0 && lane.running <= share(rank).1;
     assert!(lane.running == 1 || is_within_bound, "seed {seed}: {key:?} holds too much");
