@@ -65,7 +65,9 @@ fn the_text_has_a_line_for_each_event_with_the_login_and_outlives_a_restart() {
         let text = timeline(address, &["dc=fra", "--since=1h", "--time-zone=Asia/Kolkata"]).1;
         let (head, events) = text.split_once("\n\n")?;
         assert!(head.contains("(Asia/Kolkata)"), "{text}");
-        (events.lines().count() == 5).then(|| events.to_owned())
+        // Each further flush extends the mute.
+        let lines = Vec::from_iter(events.lines().filter_map(|line| line.split("; up to ").next()));
+        (lines.len() == 5).then(|| lines.join("\n") + "\n")
     };
     let text = wait_for("five events", LIMIT, || events(&address));
     for words in [
@@ -99,7 +101,10 @@ fn a_refused_start_is_no_crash_and_a_damaged_file_is_a_gap() {
         server.stop();
         text
     };
-    text_of_a_run();
+    let server = Server::start(dir.path(), &[]);
+    server.post_alerts(&json!([{"labels": {"alertname": "Down"}}]));
+    hook.wait("the page", |all| (!all.is_empty()).then_some(()));
+    server.stop();
 
     let file = dir.path().join("alertmanager.yml");
     std::fs::write(&file, "route: {").unwrap();
@@ -245,6 +250,6 @@ fn neither_firings_nor_silences_push_a_notification_out_of_the_log() {
     assert!(files.map(|file| file.unwrap().metadata().unwrap().len()).sum::<u64>() <= 1 << 20);
     let server = Server::start(dir.path(), &["--decisions.max-size=1MB"]);
     let text = timeline(&server.address, &["Down"]).1;
-    assert!(text.contains("  notified  team (webhook[0]): firing Down"), "{text}");
+    assert!(text.contains("  notified  team (webhook): firing Down"), "{text}");
     assert!(text.contains("firings are only inferred") && text.contains("are no longer kept"), "{text}");
 }

@@ -305,8 +305,8 @@ impl Collector {
             // An alert that expires and goes on between two flushes looks the same at both.
             let repeated =
                 timeline.firings[first + 1..].iter().take_while(|it| decision.count > 1 && it.learned <= decision.last);
-            for index in first..=first + repeated.count() {
-                let firing = &mut timeline.firings[index];
+            let last = first + repeated.count();
+            for firing in &mut timeline.firings[first..=last] {
                 // After a restart, a flush has only what the disk had.
                 let is_live = || !self.history.coverage.has_start_between(firing.last_seen, decision.at);
                 if !firing.is_running && firing.end.is_none() && is_live() {
