@@ -16,7 +16,7 @@ use carillon::{
 use tempfile::TempDir;
 
 /// The directories of `record-directory`, and when each was left.
-const SCRIPTED: [(&str, i64); 10] = [
+const SCRIPTED: [(&str, i64); 11] = [
     ("format-6-36bad68", 1_798_728_554),
     ("format-7", 1_798_728_554),
     ("format-7-b6f6bc94", 1_798_807_708),
@@ -27,6 +27,7 @@ const SCRIPTED: [(&str, i64); 10] = [
     ("format-7-4f811220", 1_799_212_178),
     ("format-7-0.10.0", 1_799_404_121),
     ("format-7-0.11.0", 1_799_441_344),
+    ("format-7-b11fc490", 1_799_574_300),
 ];
 
 /// The recorded directory, opened at a moment shortly after it was left.
@@ -150,6 +151,7 @@ fn an_alert_is_shown_as_cut_only_where_that_was_recorded() {
         ("format-7-4f811220", Some("Surplus")),
         ("format-7-0.10.0", Some("Surplus")),
         ("format-7-0.11.0", Some("Surplus")),
+        ("format-7-b11fc490", Some("Surplus")),
     ] {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(&format!("{recorded}/decisions"), &dir.path().join("data/decisions"));
@@ -171,7 +173,7 @@ fn recorded_decisions_are_counted() {
         let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
         copy(recorded, &dir.path().join("data"));
         let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
-        let period = "since=2026-12-26T00:00:00Z&until=2027-01-09T00:00:00Z";
+        let period = "since=2026-12-26T00:00:00Z&until=2027-01-11T00:00:00Z";
         let total = &server.get(&format!("/api/v2/carillon/report?{period}"))["total"];
         assert_eq!([&total["firing"], &total["resolved"], &total["undelivered"]], [2, 1, 1], "{recorded}: {total}");
         let decisions = server.get(&format!("/api/v2/carillon/decisions?{period}&outcome=notified"));
@@ -203,6 +205,21 @@ fn recorded_firings_are_told_and_not_inferred() {
         assert!(text.lines().any(|line| line.contains("  fired  ") && line.ends_with(alert)), "{text}");
     }
     assert!(text.contains("  resolved  Over") && !text.contains("inferred"), "{text}");
+}
+
+#[test]
+fn recorded_outcomes_are_read_without_the_decisions() {
+    let dir = crate::support::dir_with("{route: {receiver: r}, receivers: [{name: r}]}");
+    let decisions = dir.path().join("data/decisions");
+    copy("format-7-b11fc490/decisions", &decisions);
+    fs::write(decisions.join("0000000001-1799574289913"), "").unwrap();
+    let server = crate::support::Server::start(dir.path(), &["--decisions.max-age=876000h"]);
+
+    let timeline = server.get("/api/v2/carillon/timeline?since=2027-01-10T00:00:00Z");
+    let cut = timeline["untold"].as_array().unwrap().iter().find(|entry| entry["cause"] == "max_alerts");
+    assert_eq!(cut.map(|entry| &entry["labels"]["alertname"]), Some(&"Surplus".into()), "{timeline}");
+    let sent = timeline["summary"].as_array().unwrap().iter().filter(|row| row["receiver"] == "team");
+    assert_eq!(sent.count(), 2, "{timeline}");
 }
 
 #[test]
