@@ -148,7 +148,7 @@ fn a_period_begins_with_what_was_going_on(nodes: usize) {
     let all = timeline(&mut site, 0..nodes, &format!("since={}&filter=alertname%3DDisk", time(300)));
     assert_eq!(kinds(&all), ["firing", "muted"], "{all:#}");
     assert_eq!(text_of(&all, "firing"), "Disk instance=a, since 2027-03-20 12:00:00");
-    assert_eq!(text_of(&all, "muted"), "Disk instance=a; for on-call, inhibited by Outage instance=x");
+    assert_eq!(text_of(&all, "muted"), "Disk instance=a; for on-call, inhibited by Outage instance=x; up to 12:06:30");
     assert!(events(&all).iter().all(|event| second(&event["at"]) == 300));
 }
 
