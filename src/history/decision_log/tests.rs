@@ -788,7 +788,8 @@ async fn each_kind_of_outcome_is_read_as_it_was_written() {
         }
         Time::MIN_UTC
     };
-    node.restarted().reader.all(&Query { records: Selected::Outcomes, ..Query::default() }, keep).await;
+    let beyond = Beyond::of([(labels("A").fingerprint(), at)].into_iter());
+    node.restarted().reader.all(&Query { records: Selected::Outcomes, beyond, ..Query::default() }, keep).await;
     assert_eq!(read, written);
 }
 
