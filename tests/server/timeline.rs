@@ -155,7 +155,7 @@ pub fn json_of(node: &Node) -> Value {
 /// The notifications of a timeline, each as status and `alertname`, sorted.
 pub fn notifications(timeline: &Value) -> Vec<String> {
     let notified = timeline["events"].as_array().unwrap().iter().filter(|event| event["kind"] == "notified");
-    let words = |event: &Value| event["text"].as_str().unwrap().trim_start_matches("team (webhook[0]): ").to_owned();
+    let words = |event: &Value| event["text"].as_str().unwrap().trim_start_matches("team (webhook): ").to_owned();
     let mut all = Vec::from_iter(notified.map(words));
     all.sort();
     all
